@@ -44,22 +44,40 @@ async function list(context: CliContext, flags: FilterFlags): Promise<void> {
       numeric: true,
     }),
   );
-  const columns = [...nodeColumns(Swarm), ...(await diskColumns(context))];
+  const columns = [
+    ...nodeColumns(Swarm),
+    ...(await unlessRefused(diskColumns(context))),
+    ...(await unlessRefused(versionColumns(context))),
+  ];
   printList(context, byHostname, columns, flags, node => node.ID);
 }
 
+type NodeColumns = readonly Column<ApiNode>[];
+
 /** None if the manager does not tell: it is of an earlier release, or the user's role is too small. */
-async function diskColumns(context: CliContext): Promise<readonly Column<ApiNode>[]> {
+async function unlessRefused(columns: Promise<NodeColumns>): Promise<NodeColumns> {
   try {
-    const { nodes } = await context.client().own("GET /swarmd/v1/disks");
-    return [
-      { name: "DiskFree", title: "DISK FREE", of: ({ ID }) => freeSpace(nodes[ID]) },
-      { name: "InodesFree", title: "INODES FREE", of: ({ ID }) => freeInodes(nodes[ID]) },
-    ];
+    return await columns;
   } catch (error) {
     if (error instanceof ApiError) return [];
     throw error;
   }
+}
+
+async function diskColumns(context: CliContext): Promise<NodeColumns> {
+  const { nodes } = await context.client().own("GET /swarmd/v1/disks");
+  return [
+    { name: "DiskFree", title: "DISK FREE", of: ({ ID }) => freeSpace(nodes[ID]) },
+    { name: "InodesFree", title: "INODES FREE", of: ({ ID }) => freeInodes(nodes[ID]) },
+  ];
+}
+
+/** The table has this column only while the nodes run different versions. */
+async function versionColumns(context: CliContext): Promise<NodeColumns> {
+  const { nodes } = await context.client().own("GET /swarmd/v1/versions");
+  const isMixed = new Set(Object.values(nodes)).size > 1;
+  const title = isMixed && { title: "SWARMD VERSION" };
+  return [{ name: "SwarmdVersion", ...title, of: ({ ID }) => nodes[ID] ?? "" }];
 }
 
 async function ps(context: CliContext, refs: readonly string[], flags: PsFlags): Promise<void> {

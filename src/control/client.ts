@@ -100,12 +100,9 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
   #explain(error: unknown, deadline: Deadline, caller: AbortSignal): unknown {
     const explained = explain(error, deadline, caller);
     const { failure, stalledMs } = this.#deps.raft;
-    // COMPAT(0.5): a leader of that release refuses forwarded reads with `unimplemented`.
-    const isUnanswered =
-      isSwarmError(explained, "unavailable") || isSwarmError(error, "unimplemented");
-    if (stalledMs && isUnanswered) return stoppedByHungDisk(error);
-    const isFull = isDiskFull(failure);
-    return isFull && isSwarmError(explained, "unavailable") ? stoppedByFullDisk(error) : explained;
+    if (!isSwarmError(explained, "unavailable")) return explained;
+    if (stalledMs) return stoppedByHungDisk(error);
+    return isDiskFull(failure) ? stoppedByFullDisk(error) : explained;
   }
 
   /** Stops requests from waiting for a leader. Called when this node stops being a manager. */
@@ -119,15 +116,6 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
 
   #origin(signal: AbortSignal, warn?: Warn): RequestOrigin {
     return { key: this.#key, nodeId: this.#nodeId, signal, warn };
-  }
-
-  /** Refuses a remote user's request if the leader is so old that it would not check their rights. */
-  #requireAccessChecks({ nodeId }: PeerInfo): void {
-    if (this.#key === null || this.#deps.service.checksAccess(nodeId)) return;
-    throw new SwarmError(
-      "failed_precondition",
-      `the leader ${nodeId} runs an older swarmd, which only serves users of its socket: upgrade it`,
-    );
   }
 
   /** Streams logs. Followed logs resume with the next leader. Others retry only if nothing was read. */
@@ -177,7 +165,6 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
       yield* service.logs(request, this.#origin(signal));
       return;
     }
-    this.#requireAccessChecks(leader);
     const ended = new LinkedController(signal);
     const lost = new SwarmError("not_leader", "the leader was lost while logs were being read");
     this.#untilReplaced(leader, LOG_POLL_MS, ended.signal).then(
@@ -276,7 +263,6 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
   ): Promise<ResultOf<Ops[K]>> {
     if (leader === "self") return this.#deps.service.runAsLeader(op, args, from);
     const { nodeId: caller, key, signal, warn } = from;
-    this.#requireAccessChecks(leader);
     const { timeoutMs } = this.#deps.service.declared(op);
     const request = {
       op,

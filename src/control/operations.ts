@@ -12,6 +12,7 @@ import { NETWORK_OPERATIONS } from "./ops/networks/networks.ts";
 import { DISK_OPERATIONS } from "./ops/nodes/disks.ts";
 import { HAND_OVER_OPERATIONS } from "./ops/nodes/hand-over.ts";
 import { NODE_OPERATIONS } from "./ops/nodes/nodes.ts";
+import { NODE_VERSION_OPERATIONS } from "./ops/nodes/versions.ts";
 import { VOLUME_HOST_OPERATIONS } from "./ops/nodes/volume-hosts.ts";
 import { OBJECT_NAME_OPERATIONS } from "./ops/object-names.ts";
 import { SECRET_OPERATIONS } from "./ops/secrets/secrets.ts";
@@ -34,6 +35,7 @@ export const CORE_OPERATIONS = {
   ...CRON_OPERATIONS,
   ...DATA_PATH_OPERATIONS,
   ...DISK_OPERATIONS,
+  ...NODE_VERSION_OPERATIONS,
   ...FOREIGN_LABEL_OPERATIONS,
   ...IMAGE_OPERATIONS,
   ...HAND_OVER_OPERATIONS,

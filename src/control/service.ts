@@ -6,7 +6,6 @@ import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
 import { personOf } from "../model/state/access-entries.ts";
 import type { Change } from "../model/state/change.ts";
 import type { StateView } from "../model/state/view.ts";
-import { ACCESS_FEATURE, knowsFeature } from "../model/validation/state-features.ts";
 import type { RaftNode } from "../raft/ports.ts";
 import { untilState } from "../state/on-changes.ts";
 import type { StateStore } from "../state/ports.ts";
@@ -108,11 +107,6 @@ export class ControlService<Ops extends OperationTable> {
     if (source === null) throw notLeader();
     checkLogs(this.#context(from), request);
     return source.subscribe(request, from.signal);
-  }
-
-  /** Whether that manager checks users' rights. An older one would run any request as an admin's. */
-  checksAccess(nodeId: string): boolean {
-    return knowsFeature(this.#deps.store.view.table("nodes").get(nodeId), ACCESS_FEATURE);
   }
 
   status(): RaftView {

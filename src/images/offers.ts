@@ -8,7 +8,7 @@ import type { StateView } from "../model/state/view.ts";
 import type { KnownLayers } from "./checked-archive.ts";
 import { contentDigest, type ImageAnswer, literalDigest } from "./content.ts";
 import { ownImages, pushRefusal } from "./core/push-rights.ts";
-import { baseInUse, canAllTake, chooseDigest, imageInUse, neededImages } from "./core/rights.ts";
+import { baseInUse, chooseDigest, imageInUse, neededImages } from "./core/rights.ts";
 import type { ImagePuller } from "./puller.ts";
 import type { ImageReservations } from "./reservations.ts";
 import type { ImageRoom, Transfer } from "./room.ts";
@@ -88,15 +88,14 @@ export class ImageOffers {
   }
 
   /**
-   * Offers a local image to the cluster. Null if this manager has no such image, if it is in a registry,
-   * or if a node is too old. Only the host that built an image has its tag. On a manager without the tag,
+   * Offers a local image to the cluster. Null if this manager has no such image, or if it is in a
+   * registry. Only the host that built an image has its tag. On a manager without the tag,
    * the name means the image that services already run under it.
    */
   async offer(name: string, signal: AbortSignal): Promise<OfferedImage | null> {
     const { store, view } = this.#deps;
     const digestOf = (found: ImageAnswer): string =>
       chooseDigest(view, name, contentDigest(found), literalDigest(found));
-    if (!canAllTake(view)) return null;
     const offered = await store.offer(name, digestOf, signal);
     if (offered !== null) {
       await this.#deps.reservations.reserve(offered.image);

@@ -11,26 +11,19 @@ import type {
   Tables,
   Task,
 } from "../model/state/rows.ts";
-import type { StateFeature } from "../model/state/state-feature.ts";
 import type { StateView, TableView } from "../model/state/view.ts";
 import type { SlotVolume } from "../model/state/volume-rows.ts";
-import { featuresIn, STATE_FEATURES } from "../model/validation/state-features.ts";
 import type { PeerInfo, RaftNode, StateMachine } from "../raft/ports.ts";
 import { applyTransaction } from "./core/apply.ts";
 import { Digester } from "./core/digest.ts";
-import {
-  encodeImage,
-  ImageDecoder,
-  type ImageDecoderOptions,
-  stateImageOf,
-} from "./core/snapshot-codec.ts";
+import { encodeImage, ImageDecoder, stateImageOf } from "./core/snapshot-codec.ts";
 import { StateTables, type StateTablesOptions } from "./core/tables.ts";
 import { decodeTransaction, encodeTransaction } from "./core/transaction-codec.ts";
-import { FeatureGate } from "./feature-gate.ts";
 import type { StateStore, Watch } from "./ports.ts";
+import { VersionGate } from "./version-gate.ts";
 import { Watches } from "./watch.ts";
 
-export interface ReplicatedStoreOptions extends ImageDecoderOptions {
+export interface ReplicatedStoreOptions extends StateTablesOptions {
   /** Limit of open watches. Further ones are refused, so a leak is noticed. */
   readonly maxWatches?: number;
 }
@@ -156,7 +149,7 @@ class LiveView implements StateView {
  */
 export class ReplicatedStore implements StateStore, StateMachine {
   /** Refuses changes that a manager with an older release could not read. */
-  readonly gate: FeatureGate;
+  readonly gate: VersionGate;
   readonly #clock: Clock;
   readonly #onSubmitted: (tookMs: number) => void;
   readonly #maxWatches: number;
@@ -164,17 +157,15 @@ export class ReplicatedStore implements StateStore, StateMachine {
   readonly #commitListeners: Listeners<[Commit]>;
   readonly #restoreListeners: Listeners<[]>;
   readonly #digester = new Digester();
-  readonly #decoderOptions: ImageDecoderOptions;
-  readonly #features: readonly StateFeature[];
+  readonly #decoderOptions: StateTablesOptions;
   readonly #view: LiveView;
   #raft: Pick<RaftNode, "propose"> | null = null;
 
   constructor(options: ReplicatedStoreOptions, deps: ReplicatedStoreDeps) {
     this.#maxWatches = options.maxWatches ?? DEFAULT_MAX_WATCHES;
     this.#decoderOptions = options;
-    this.#features = options.features ?? STATE_FEATURES;
     this.#view = new LiveView(options);
-    this.gate = new FeatureGate(this.#view);
+    this.gate = new VersionGate(this.#view);
     this.#clock = deps.clock;
     this.#onSubmitted = deps.onSubmitted ?? (() => undefined);
     this.#commitListeners = new Listeners(deps.logger);
@@ -199,8 +190,8 @@ export class ReplicatedStore implements StateStore, StateMachine {
     const raft = this.#raft;
     if (raft === null) throw new SwarmError("unavailable", "this manager is still starting");
     const nowMs = this.#clock.nowMs();
-    const data = encodeTransaction({ nowMs, changes, ...(by && { by }) }, this.#features);
-    this.gate.propose(featuresIn(changes, this.#features));
+    const features = this.gate.propose(changes);
+    const data = encodeTransaction({ nowMs, changes, features, ...(by && { by }) });
     const beganMs = this.#clock.monoMs();
     const result = (await raft.propose(data, signal)) as TransactionResult;
     if (!result.ok) throw new SwarmError(result.code, result.message);
@@ -234,7 +225,7 @@ export class ReplicatedStore implements StateStore, StateMachine {
       this.#view.tables.index = entry.index;
       return { ok: true, index: entry.index };
     }
-    const decoded = decodeTransaction(entry.data, this.#features);
+    const decoded = decodeTransaction(entry.data);
     if (!decoded.ok) {
       this.#view.tables.index = entry.index;
       return { ok: false, code: "invalid_argument", message: decoded.message };

@@ -13,8 +13,8 @@ import type {
   LogSubscription,
 } from "../model/node/assignment.ts";
 import type { Question } from "../model/node/questions.ts";
+import { PREVIOUS_ABILITIES } from "../model/previous-release/abilities.ts";
 import { taskName } from "../model/service/task-context.ts";
-import { OWN_ABILITIES } from "../model/state/abilities.ts";
 import { isOverlayChange } from "../model/state/overlay.ts";
 import type { NodeDescription, Task } from "../model/state/rows.ts";
 import type { SiteAnswers } from "../model/state/site-check.ts";
@@ -205,7 +205,7 @@ export class Agent implements AgentPort {
     const description = {
       ...known,
       version: PRODUCT_VERSION,
-      ...OWN_ABILITIES,
+      ...PREVIOUS_ABILITIES,
       missing,
       ...outage,
       ...strays,

@@ -3,7 +3,6 @@ import { createIngress } from "../../src/control/core/networks/network-plan.ts";
 import { createServiceChanges } from "../../src/control/core/services/service-rows.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
-import { STATE_FEATURES } from "../../src/model/validation/state-features.ts";
 import { aCluster, aNode } from "../support/rows.ts";
 import type { Chance } from "./chance.ts";
 import type { Cluster } from "./cluster.ts";
@@ -181,7 +180,6 @@ export function nodeOf(host: ManagerHost): Change {
       id: host.nodeId,
       spec,
       certRole: "manager",
-      stateFeatures: STATE_FEATURES.map(({ name }) => name),
     }),
   };
 }

@@ -18,7 +18,6 @@ import {
 } from "../../src/features/volumes/core/search.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import { OWN_ABILITIES } from "../../src/model/state/abilities.ts";
 import { BUCKET_ID } from "../../src/model/state/bucket-rows.ts";
 import type { Change, Commit } from "../../src/model/state/change.ts";
 import { EDGE_ID } from "../../src/model/state/edge.ts";
@@ -27,7 +26,6 @@ import type { Task } from "../../src/model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../src/model/state/task-state.ts";
 import { JSON_ENTRIES_MAX } from "../../src/model/validation/decode.ts";
 import { normalizeServiceSpec, validateServiceSpec } from "../../src/model/validation/service.ts";
-import { OWN_FEATURES } from "../../src/model/validation/state-features.ts";
 import { checkPlan } from "../../src/orchestrator/core/plan-check.ts";
 import { newDueTimesReader } from "../../src/orchestrator/due-times.ts";
 import { WorkQueue } from "../../src/orchestrator/work-queue.ts";
@@ -237,16 +235,16 @@ function nextState({ desiredState, status: { state } }: Task): Task["status"]["s
 
 function clusterRows(): readonly Change[] {
   const nodes = NODE_IDS.map((id): Change => {
-    const node = aNode({ id, stateFeatures: OWN_FEATURES });
+    const node = aNode({ id });
     const plugins = [{ type: "Volume", name: "plugin" }];
-    const more = { ...OWN_ABILITIES, plugins, engineVersion: "28.0.0", missing: [], edge: "" };
+    const more = { plugins, engineVersion: "28.0.0", missing: [], edge: "" };
     const description = node.description && { ...node.description, ...more };
     if (id !== SELF_ID) return { op: "create", table: "nodes", row: { ...node, description } };
     return {
       op: "patch",
       table: "nodes",
       id,
-      fields: { description, stateFeatures: OWN_FEATURES },
+      fields: { description },
     };
   });
   const bucket = { id: BUCKET_ID, address: "/b", credentials: {}, password: "", isPaused: false };

@@ -81,14 +81,15 @@ export class MemoryStore implements StateStore {
   }
 }
 
-/** Gives the node the ability that came with release 0.4. */
-export function upgrade(store: MemoryStore, id: string): void {
-  const known = store.view.table("nodes").get(id)?.description;
-  if (!known) throw new Error(`node ${id} has no description`);
-  store.put({
-    op: "patch",
-    table: "nodes",
-    id,
-    fields: { description: { ...known, keepsStandbys: true } },
-  });
+/** Lets the nodes report this version of swarmd. Without ids, all nodes do. */
+export function setVersion(store: MemoryStore, version: string, ...ids: readonly string[]): void {
+  for (const { id, description } of store.view.table("nodes").unordered()) {
+    if (description === null || (ids.length > 0 && !ids.includes(id))) continue;
+    store.put({
+      op: "patch",
+      table: "nodes",
+      id,
+      fields: { description: { ...description, version } },
+    });
+  }
 }

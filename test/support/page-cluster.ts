@@ -3,7 +3,6 @@ import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import { specRowId } from "../../src/model/state/rows.ts";
 import type { TaskState } from "../../src/model/state/task-state.ts";
-import { OWN_FEATURES } from "../../src/model/validation/state-features.ts";
 import type { ProgressStatus } from "../../src/raft/core/types.ts";
 import { Feed } from "../../src/state/feed/feed.ts";
 import { realClock } from "../../src/system/real.ts";
@@ -87,8 +86,6 @@ export class PageCluster {
       if (url.includes("until=")) response.end();
     });
     cluster.#fill(options.tasks);
-    for (const { id } of cluster.#hosts.slice(0, MANAGERS))
-      cluster.#put({ op: "patch", table: "nodes", id, fields: { stateFeatures: OWN_FEATURES } });
     if (options.hasTrouble === true) cluster.#trouble();
     cluster.#api = await apiRig(cluster.rig, cluster.engine.socketPath);
     return cluster;

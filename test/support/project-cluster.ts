@@ -13,7 +13,6 @@ import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts
 import type { ComposeMount } from "../../src/model/node/compose-mounts.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import { OWN_ABILITIES } from "../../src/model/state/abilities.ts";
 import { patchOf } from "../../src/model/state/change.ts";
 import type { WayBack } from "../../src/model/state/release-rows.ts";
 import { isTerminal, isWanted } from "../../src/model/state/task-state.ts";
@@ -130,10 +129,6 @@ export class ProjectCluster extends SimCluster {
       table: "cluster",
       row: aCluster({ defaultAddrPool: ["10.0.0.0/8"] }),
     });
-    for (const { id, description } of this.store.view.table("nodes").unordered()) {
-      const fields = { description: description && { ...description, ...OWN_ABILITIES } };
-      this.store.put({ op: "patch", table: "nodes", id, fields });
-    }
   }
 
   async call<K extends OperationName>(op: K, args: OperationArgs<K>): Promise<OperationResult<K>> {

@@ -1,4 +1,5 @@
 import { ROW_STEPS } from "../../src/migrations/rows/steps.ts";
+import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../src/model/service/defaults.ts";
 import type { Change } from "../../src/model/state/change.ts";
@@ -12,6 +13,7 @@ import {
   type TaskStatus,
 } from "../../src/model/state/rows.ts";
 import type { TaskState } from "../../src/model/state/task-state.ts";
+import { OWN_VERSION } from "../../src/model/state/versions.ts";
 
 /** Makes rows for tests. Each field has a plain value that a test can replace. */
 type Draft<Row> = Omit<Row, "version" | "createdAtMs" | "updatedAtMs">;
@@ -34,6 +36,7 @@ export function aNode(fields: Partial<Draft<Node>> & { readonly id: string }): D
   return {
     spec: { Role: "worker", Availability: "active" },
     description: {
+      version: PRODUCT_VERSION,
       hostname: fields.id,
       architecture: "x86_64",
       os: "linux",
@@ -88,6 +91,7 @@ export function aTask(fields: Partial<Draft<Task>> & { readonly id: string }): D
 export function aCluster(fields: Partial<Draft<Cluster>> = {}): Draft<Cluster> {
   return {
     id: "cluster",
+    clusterVersion: OWN_VERSION,
     spec: DEFAULT_SWARM_SPEC,
     rootCa: { certPem: "root", keyPem: "key" },
     joinTokens: { worker: "", manager: "" },

@@ -136,8 +136,7 @@ export class SimCluster {
       const { description } = row;
       const generic = ["0", "1"].map(Value => ({ NamedResourceSpec: { Kind: "gpu", Value } }));
       const resources = { nanoCpus: 4e9, memoryBytes: 8 * 2 ** 30, generic };
-      const abilities = { companions: true, findsVolumes: true, backsUp: true } as const;
-      const fields = { description: description && { ...description, resources, ...abilities } };
+      const fields = { description: description && { ...description, resources } };
       this.store.put({ op: "create", table: "nodes", row: { ...row, ...fields } });
     }
   }

@@ -4,7 +4,6 @@ import { standbyProblems } from "../../src/features/standby/core/problems/standb
 import { missingStandbys } from "../../src/features/standby/core/purpose.ts";
 import type { NodeDescription } from "../../src/model/state/rows.ts";
 import type { Standby, StandbyFields } from "../../src/model/state/standby-rows.ts";
-import { OWN_FEATURES } from "../../src/model/validation/state-features.ts";
 import { DataCluster, type DataForm } from "./data-cluster.ts";
 
 /** `db` runs on n1 with the volumes `data` and `files`, and `web` shares `files`. The standby is on n2. */
@@ -15,15 +14,8 @@ export class Scene extends DataCluster {
   constructor() {
     super(3);
     for (const raftId of [1, 2, 3]) {
-      this.describe(`n${raftId}`, { keepsStandbys: true });
       const row = { id: String(raftId), nodeId: `n${raftId}`, raftId, addr: "" };
       this.store.put({ op: "create", table: "members", row });
-      this.store.put({
-        op: "patch",
-        table: "nodes",
-        id: row.nodeId,
-        fields: { stateFeatures: OWN_FEATURES },
-      });
     }
     this.deploy("db", { ...DB, host: "==n1" }).rest();
     this.deploy("db", DB)

@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Test } from "tap";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
+import { OWN_VERSION, PREVIOUS_VERSION } from "../../src/model/state/versions.ts";
 import type { RootCa } from "../../src/pki/ca.ts";
 import { formCluster } from "../lab/cluster.ts";
 import type { Lab, LabHost } from "../lab/lab.ts";
@@ -27,12 +28,11 @@ import { CurlVisitor } from "./edge/curl-visitor.ts";
 import { arrive, PEOPLE_PORT } from "./laptop.ts";
 import { requestMany, requestsDuring, startUdpEcho, startUdpFlow, type UdpFlow } from "./load.ts";
 import { PAGE } from "./overlay-rig.ts";
-import { opensslRoot } from "./own-root.ts";
 import { buildRelease, type Release, releaseUnavailable } from "./releases.ts";
 import { SteadyWriter } from "./steady-writer.ts";
 import { TestCa } from "./test-ca.ts";
 
-/** Tests upgrades of clusters from earlier releases, one host after the other. */
+/** Tests the upgrade of a cluster from the last release, one host after the other. */
 
 const PRESENT = process.env["SWARMD_BIN"] ?? resolve(import.meta.dirname, "../../dist/swarmd.js");
 const WRITE_EVERY_MS = 100;
@@ -41,7 +41,10 @@ const LONGEST_GAP_MS = 20_000;
 const PORT = 8_080;
 const SITE = "shop.example.com";
 
-/** From now on, daemons start with this program. The `swarmd` command does not change. */
+/**
+ * From now on, daemons and `host.swarmd` start this program. The command of `must` stays that of the
+ * release with which the lab began.
+ */
 function startAs(program: string): void {
   process.env["SWARMD_BIN"] = program;
 }
@@ -63,8 +66,7 @@ async function rotateTo(t: Test, host: LabHost, root: RootCa): Promise<void> {
 
 /**
  * On a busy machine, the start of a daemon may take longer than the default time until a node is
- * down. Call this before there are tasks: 9a3f0da marks nodes as down 10 s after the change, unless
- * they have something to report.
+ * down.
  */
 async function patience(host: LabHost): Promise<void> {
   await host.swarmDocker(["swarm", "update", "--dispatcher-heartbeat", "60s"]);
@@ -134,15 +136,55 @@ async function settle(t: Test, lab: Lab): Promise<void> {
   });
 }
 
-/** Hosts of an earlier release would look for a pinned image in a registry. */
-async function ownImage(t: Test, host: LabHost): Promise<void> {
-  await host.docker(["tag", "busybox", "own:1"]);
-  const here = ["--constraint", `node.hostname==${host.name}`];
-  await must(host, "service", "create", "-d", "--name", "own", ...here, "own:1", "sleep", "99999");
-  const format = "{{.Spec.TaskTemplate.ContainerSpec.Image}}";
-  t.equal((await must(host, "service", "inspect", "--format", format, "own")).trim(), "own:1");
-  await untilRunning(host, "own", 1);
-  await must(host, "service", "rm", "own");
+const PROJECT = `services:
+  runs: {image: busybox, init: true, command: sleep 1d}
+  rests: {image: busybox, init: true, command: sleep 1d}`;
+
+/** Deploys a project, and stops one of its services. Returns the test of both after the upgrade. */
+async function addProject(lab: Lab): Promise<(t: Test) => Promise<void>> {
+  const file = join(lab.dir, "compose.yaml");
+  await writeFile(file, PROJECT);
+  const compose = (line: string): Promise<string> =>
+    lab.host("m1").swarmd(["compose", "-p", "shop", "-f", file, ...line.split(" ")]);
+  await compose("up");
+  await compose("exec -T rests touch /own");
+  await compose("stop rests");
+  return async t => {
+    t.equal(await compose("ps -q rests"), "", "the service is still stopped");
+    await compose("start rests");
+    t.equal(await compose("exec -T rests ls /own"), "/own\n", "it has its old container");
+    t.match(await compose("up"), "No changes");
+  };
+}
+
+/** A host of the old release gets an image from a manager of the new one. */
+async function ownImage(from: LabHost, to: LabHost): Promise<void> {
+  await from.docker(["tag", "busybox", "own:1"]);
+  const there = ["--constraint", `node.hostname==${to.name}`];
+  await must(from, "service", "create", "-d", "--name", "own", ...there, "own:1", "sleep", "99999");
+  await untilRunning(from, "own", 1);
+  await must(from, "service", "rm", "own");
+}
+
+async function versionOf(host: LabHost): Promise<string> {
+  return (await api<{ cluster: string }>(host, "GET", "/swarmd/v1/versions")).cluster;
+}
+
+/** The hosts that `node ls` shows with the old release. */
+async function oldHostsIn(host: LabHost): Promise<readonly string[]> {
+  const lines = (await host.swarmd(["node", "ls"])).trim().split("\n");
+  const old = lines.filter(line => line.endsWith(` ${PREVIOUS_VERSION}`));
+  return old.map(line => /\b[mw]\d\b/.exec(line)?.[0] ?? line);
+}
+
+/** What is new in this release is refused as long as the manager `old` has the previous one. */
+async function mixedCluster(t: Test, host: LabHost, old: LabHost): Promise<void> {
+  await until("the other nodes have reported to the new leader", async () =>
+    isDeepStrictEqual(await oldHostsIn(host), [old.name]),
+  );
+  t.equal(await versionOf(host), PREVIOUS_VERSION);
+  const create = "service create -d --name closed --label swarmd.internal=true swarmd/app:1";
+  await t.rejects(host.swarmDocker(create.split(" ")), /node m3 runs an older swarmd/);
 }
 
 /** The new release leads, while a manager of the old one follows. */
@@ -151,7 +193,7 @@ async function upgradeInTurn(t: Test, lab: Lab): Promise<void> {
   t.equal((await leaderOf(lab)).name, "m1");
   await upgrade(lab, w1);
   await upgrade(lab, m2);
-  await t.test("an image that only one manager has keeps its tag", t => ownImage(t, m2));
+  await ownImage(m2, m3);
   await must(m3, "service", "scale", "-d", "app=3");
   await untilRunning(m1, "app", 3);
   await upgrade(lab, m1);
@@ -163,7 +205,10 @@ async function upgradeInTurn(t: Test, lab: Lab): Promise<void> {
   t.ok(await leads(), "the manager of the old release can lead");
   await must(m3, "service", "scale", "-d", "app=4");
   await untilRunning(m3, "app", 4);
+  await t.test("a mixed cluster", t => mixedCluster(t, m1, m3));
   await upgrade(lab, m3);
+  await until("the cluster's version rises", async () => (await versionOf(m1)) === OWN_VERSION);
+  t.notMatch(await m1.swarmd(["node", "ls"]), "SWARMD VERSION");
   const author = await api(m3, "GET", "/swarmd/v1/services/app/author");
   t.match(author, { by: "a user of m3's socket" }, "the old release has kept who scaled it");
 }
@@ -199,7 +244,7 @@ async function rollingUpgrade(t: Test, lab: Lab): Promise<void> {
   const { sent, received } = await flow.end();
   await writer.stop();
   const m1 = lab.host("m1");
-  await must(m1, "service", "update", "-d", "--label-add", "swarmd.data=keep", "notes");
+  await m1.swarmd(["service", "update", "-d", "--label-add", "swarmd.data=keep", "notes"]);
   const home = before.find(({ name }) => name.startsWith("notes."))?.host;
   await until("the volume has its home", async () => {
     const [volume] = await api<VolumeView[]>(m1, "GET", "/swarmd/v1/volumes");
@@ -268,40 +313,36 @@ async function addSiteAndKey(t: Test, lab: Lab): Promise<(t: Test) => Promise<vo
   };
 }
 
+/** Hosts come back with the old release, after the cluster's version has risen. */
+async function lateHosts(t: Test, lab: Lab, released: string): Promise<void> {
+  const [m1, m3, w1] = [lab.host("m1"), lab.host("m3"), lab.host("w1")];
+  const before = await census(lab.hosts());
+  startAs(released);
+  await upgrade(lab, w1);
+  await m3.stop();
+  const paths = ["--socket", m3.socketPath, "--docker-host", m3.dockerSocketPath];
+  const manager = await swarmd(m3, ["daemon", "--data-dir", m3.paths.data, ...paths]);
+  t.equal(manager.code, 3, "the old manager stops");
+  t.match(words(manager.stderr), `holds "swarmd ${OWN_VERSION}"`);
+  startAs(PRESENT);
+  await upgrade(lab, m3);
+  t.strictSame(await oldHostsIn(m1), ["w1"]);
+  const { stdout } = await m1.tryExec([process.execPath, PRESENT, "status"]);
+  t.match(words(stdout), `Host w1 runs swarmd ${PREVIOUS_VERSION}`);
+  t.equal(await versionOf(m1), OWN_VERSION);
+  await upgrade(lab, w1);
+  t.strictSame(await disturbances(lab, before), [], "both keep their containers");
+}
+
 async function restoreBackup(t: Test, lab: Lab, file: string, objects: unknown): Promise<void> {
   const w1 = lab.host("w1");
-  await must(w1, "leave", "--force");
+  await w1.swarmd(["leave", "--force"]);
   for (const host of lab.hosts()) if (host.role === "manager") await host.stop();
-  await must(w1, "restore", file, "--advertise-addr", w1.addr);
+  await w1.swarmd(["restore", file, "--advertise-addr", w1.addr]);
+  t.equal(await versionOf(w1), OWN_VERSION);
   t.same(await objectsOf(w1), objects);
   await untilRunning(w1, "app", 2);
   await untilRunning(w1, "site", 2);
-}
-
-/** Upgrades a cluster whose nodes lost each other after the user changed the root certificate. */
-async function ownRootOfUser(t: Test, lab: Lab): Promise<void> {
-  const [m1, m2, m3] = [lab.host("m1"), lab.host("m2"), lab.host("m3")];
-  await formCluster(lab.hosts());
-  await patience(m1);
-  await must(m1, "service", "create", "-d", "--name", "app", "--replicas", "3", "swarmd/app:1");
-  await untilRunning(m1, "app", 3);
-  await rotateTo(t, m1, await opensslRoot(t, ["ec", "-pkeyopt", "ec_paramgen_curve:prime256v1"]));
-  await m3.stop();
-  await m3.start();
-  // The socket of that release answers before its manager has started.
-  const { stderr } = await until("m3 is a manager again", async () => {
-    const result = await swarmd(m3, ["node", "ls"]);
-    return words(result.stderr).includes("is being prepared") ? null : result;
-  });
-  t.match(words(stderr), "does not have a leader", "m3 does not reach the other managers");
-  const before = await census(lab.hosts());
-  startAs(PRESENT);
-  for (const host of [m3, m2, m1]) {
-    await host.stop();
-    await host.start();
-  }
-  for (const host of [m1, m2, m3]) await untilBack(lab, host);
-  t.same(await disturbances(lab, before), [], "the upgrade stops no container");
 }
 
 export async function testUpgrade(t: Test, release: Release): Promise<void> {
@@ -309,22 +350,18 @@ export async function testUpgrade(t: Test, release: Release): Promise<void> {
   await t.test(`from release ${release.name}`, { skip: reason ?? false }, async t => {
     const released = await buildRelease(release, join(await temporaryFolder(t), "release"));
     startAs(released);
-    await t.test("one host after the other under load, and from a backup", async t => {
-      const daemonArgs = release.hasSites ? [`--api-addr=0.0.0.0:${PEOPLE_PORT}`] : [];
-      const lab = await startLab(t, "upgrade", { mode: "bare", workers: 1, daemonArgs });
-      await settle(t, lab);
-      const testSiteAndKey = release.hasSites ? await addSiteAndKey(t, lab) : null;
-      const file = join(lab.dir, "cluster.backup");
-      await must(lab.host("m1"), "backup", file);
-      const objects = await objectsOf(lab.host("m1"));
-      await t.test("one host after the other", t => rollingUpgrade(t, lab));
-      if (testSiteAndKey !== null) await t.test("sites and keys of people", testSiteAndKey);
-      await t.test("a backup", t => restoreBackup(t, lab, file, objects));
-    });
-    if (!release.failsWithOwnRoot) return;
-    startAs(released);
-    await t.test("with a root that its nodes do not accept", async t => {
-      await ownRootOfUser(t, await startLab(t, "upgrade", { mode: "bare", workers: 0 }));
-    });
+    const daemonArgs = [`--api-addr=0.0.0.0:${PEOPLE_PORT}`];
+    const lab = await startLab(t, "upgrade", { mode: "bare", workers: 1, daemonArgs });
+    await settle(t, lab);
+    const testProject = await addProject(lab);
+    const testSiteAndKey = await addSiteAndKey(t, lab);
+    const file = join(lab.dir, "cluster.backup");
+    await must(lab.host("m1"), "backup", file);
+    const objects = await objectsOf(lab.host("m1"));
+    await t.test("one host after the other, under load", t => rollingUpgrade(t, lab));
+    await t.test("sites and keys of people", testSiteAndKey);
+    await t.test("a project with a stopped service", testProject);
+    await t.test("hosts that return late", t => lateHosts(t, lab, released));
+    await t.test("a backup", t => restoreBackup(t, lab, file, objects));
   });
 }

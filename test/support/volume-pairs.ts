@@ -13,7 +13,6 @@ import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import { BUCKET_ID } from "../../src/model/state/bucket-rows.ts";
 import type { Commit } from "../../src/model/state/change.ts";
 import type { SlotVolume, VolumeMove } from "../../src/model/state/volume-rows.ts";
-import { OWN_FEATURES } from "../../src/model/validation/state-features.ts";
 import { whyHeld } from "../../src/model/volumes/holds.ts";
 import { homesOf } from "../../src/model/volumes/homes.ts";
 import { isUnderWay } from "../../src/model/volumes/moves.ts";
@@ -167,16 +166,14 @@ class Scene {
     const spec = { Role: "manager", Availability: "drain" } as const;
     const bucket = { id: BUCKET_ID, address: "/b", credentials: {}, password: "", isPaused: false };
     store.put(
-      { op: "patch", table: "nodes", id: SELF_ID, fields: { spec, stateFeatures: OWN_FEATURES } },
+      { op: "patch", table: "nodes", id: SELF_ID, fields: { spec } },
       { op: "create", table: "bucket", row: bucket },
     );
     for (const [id, node] of this.#nodes) {
-      const { description: known, ...fields } = aNode({ id });
-      const description = known && { ...known, backsUp: true as const };
       const state = id === "w1" ? { releasedTask: null, ...home } : { releasedTask: "", ...other };
       const place = { id: slotVolumeId(id, name), name, nodeId: id, serviceName: "db", slot: 1 };
       store.put(
-        { op: "create", table: "nodes", row: { ...fields, description } },
+        { op: "create", table: "nodes", row: aNode({ id }) },
         { op: "create", table: "volumes", row: { ...place, kind: "kept", ...state } },
       );
       node.write(name, id);

@@ -23,6 +23,7 @@ import { SERVICE_ROUTES } from "./services.ts";
 import { SWARM_ROUTES } from "./swarm.ts";
 import { SYSTEM_ROUTES } from "./system.ts";
 import { TASK_ROUTES } from "./tasks.ts";
+import { VERSION_ROUTES } from "./versions.ts";
 import { WATCH_ROUTES } from "./watch.ts";
 
 /** The routes of swarm mode, of images and of access. The daemon adds those of the features. */
@@ -48,6 +49,7 @@ export const CORE_ROUTES = [
   ...REQUEST_ROUTES,
   ...POOL_ROUTES,
   ...DISK_ROUTES,
+  ...VERSION_ROUTES,
   ...ACCESS_ROUTES,
   ...BACKUP_ROUTES,
   ...CONTAINER_ROUTES,

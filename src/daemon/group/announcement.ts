@@ -1,10 +1,10 @@
 import { withSignal } from "../../base/async.ts";
 import { type Clock, sleep } from "../../base/clock.ts";
-import { deepEqual } from "../../base/deep-equal.ts";
 import { isSwarmError } from "../../base/errors.ts";
 import type { Rng } from "../../base/rng.ts";
+import { PRODUCT_VERSION } from "../../base/version.ts";
+import { PREVIOUS_FEATURES } from "../../model/previous-release/state-features.ts";
 import type { Member } from "../../model/state/rows.ts";
-import { OWN_FEATURES } from "../../model/validation/state-features.ts";
 import type { RaftNode } from "../../raft/ports.ts";
 import type { RpcClients } from "../../rpc/clients.ts";
 import type { JoinGroupRequest } from "../../rpc/gen/swarmd/v1/membership.ts";
@@ -13,9 +13,8 @@ import type { StateStore } from "../../state/ports.ts";
 import { requestJoin } from "./group-calls.ts";
 
 /**
- * How a manager tells the leader its Raft id, its address and the features of the state that its release
- * understands. It sends `Join` to enter the Raft group, and again whenever the group's record of it is
- * out of date (`announce`).
+ * How a manager tells the leader its Raft id, its address and its version. It sends `Join` to enter the
+ * Raft group, and again whenever the group has an old address of it (`announce`).
  */
 
 /** Time for a manager to reach the leader with `Join`. */
@@ -29,12 +28,13 @@ export interface AnnouncementDeps {
   readonly rng: Rng;
 }
 
-/** The `Join` request in which a manager reports its Raft id, address and features. */
+/** The `Join` request in which a manager reports its Raft id, address and version. */
 export function joinRequestOf(self: {
   readonly raftId: number;
   readonly advertiseAddr: string;
 }): JoinGroupRequest {
-  return { raftId: self.raftId, addr: self.advertiseAddr, stateFeatures: [...OWN_FEATURES] };
+  const { raftId, advertiseAddr: addr } = self;
+  return { raftId, addr, version: PRODUCT_VERSION, stateFeatures: [...PREVIOUS_FEATURES] };
 }
 
 /** Calls `Join` on the leader, which is found through the managers at `addrs`. */
@@ -55,10 +55,7 @@ export interface GroupRecord {
   readonly raft: Pick<RaftNode, "readBarrier">;
 }
 
-/**
- * Corrects the group's record of this manager, if its address or features changed while it was down. A leader
- * of an older release takes the address and ignores the features.
- */
+/** Corrects the group's record of this manager, if its address changed while it was down. */
 export async function announce(
   request: JoinGroupRequest,
   group: GroupRecord,
@@ -72,7 +69,7 @@ export async function announce(
 }
 
 /**
- * Whether the group has recorded this manager's current address and features. After a start the local
+ * Whether the group has recorded this manager's current address. After a start the local
  * state may be stale, so a match is checked again after a read barrier.
  */
 export async function isRecorded(
@@ -82,11 +79,7 @@ export async function isRecorded(
   clock: Clock,
 ): Promise<boolean> {
   const member = (): Member | undefined => store.view.table("members").get(String(request.raftId));
-  const matches = (): boolean => {
-    const { nodeId = "", addr } = member() ?? {};
-    const { stateFeatures = [] } = store.view.table("nodes").get(nodeId) ?? {};
-    return addr === request.addr && deepEqual(stateFeatures, request.stateFeatures);
-  };
+  const matches = (): boolean => member()?.addr === request.addr;
   // The row appears when the log has been replayed far enough.
   while (member() === undefined) await sleep(clock, ROW_POLL_MS, signal);
   if (!matches()) return false;

@@ -2,8 +2,17 @@ import type { Clock } from "../../base/clock.ts";
 import { deepEqual } from "../../base/deep-equal.ts";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import { nodeRemoval } from "../../control/ops/nodes/nodes.ts";
+import { knowsPreviousFeatures } from "../../model/previous-release/state-features.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { NodeSpec } from "../../model/state/rows.ts";
+import {
+  isAtLeast,
+  type MinorVersion,
+  minorOf,
+  OWN_VERSION,
+  PREVIOUS_VERSION,
+  UNNUMBERED_VERSION,
+} from "../../model/state/versions.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { PeerInfo, RaftNode } from "../../raft/ports.ts";
 import type { CallContext } from "../../rpc/call.ts";
@@ -18,8 +27,8 @@ import type {
 import { RaftService } from "../../rpc/gen/swarmd/v1/raft.ts";
 import type { Handlers } from "../../rpc/handlers.ts";
 import type { Access } from "../../rpc/ports.ts";
-import type { FeatureGate } from "../../state/feature-gate.ts";
 import type { StateStore } from "../../state/ports.ts";
+import type { VersionGate } from "../../state/version-gate.ts";
 
 export const MEMBERSHIP_ACCESS: Readonly<Record<string, Access>> = {
   admit: "node",
@@ -38,7 +47,7 @@ export interface MembershipDeps {
   readonly clients: RpcClients;
   readonly raft: RaftNode;
   readonly store: StateStore;
-  readonly gate: FeatureGate;
+  readonly gate: VersionGate;
   /** Runs the trial of a new node. */
   readonly admit: (nodeId: string, signal: AbortSignal) => Promise<object>;
   readonly clock: Clock;
@@ -56,7 +65,7 @@ export function membershipHandlers(deps: MembershipDeps): Handlers<typeof Member
   };
 }
 
-/** Adds the caller to the Raft group. A member also calls it to report a new address or new features. */
+/** Adds the caller to the Raft group. A member also calls it to report a new address. */
 async function join(
   deps: MembershipDeps,
   request: JoinGroupRequest,
@@ -75,22 +84,22 @@ async function join(
   if (changesAddress && node.description?.machine && node.status.addr !== request.addr) {
     throw new SwarmError("unavailable", `node ${nodeId} is not connected from ${request.addr} yet`);
   }
+  // Until the caller is a member, the cluster's version does not rise beyond the caller's.
+  using _admission = deps.gate.admit(versionOf(request));
+  const peer = { raftId: request.raftId, nodeId, addr: request.addr };
+  await dialBack(deps, peer, context.signal);
+  // The next leader may be of the previous release, which reads this field.
   const { stateFeatures } = request;
-  // `admit` throws if the caller's release lacks a feature that the state uses. Until `endAdmission`, it also
-  // refuses writes that this release could not read.
-  const endAdmission = deps.gate.admit(nodeId, stateFeatures);
-  try {
-    const peer = { raftId: request.raftId, nodeId, addr: request.addr };
-    await dialBack(deps, peer, context.signal);
-    if (!deepEqual(node.stateFeatures ?? [], stateFeatures)) {
-      const fields = { stateFeatures };
-      const change: Change = { op: "patch", table: "nodes", id: nodeId, fields };
-      await deps.store.submit([change], context.signal);
-    }
-    return await addToGroup(deps, peer, context.signal);
-  } finally {
-    endAdmission();
+  if (!isAtLeast(deps.store.view, OWN_VERSION) && !deepEqual(node.stateFeatures, stateFeatures)) {
+    const change: Change = { op: "patch", table: "nodes", id: nodeId, fields: { stateFeatures } };
+    await deps.store.submit([change], context.signal);
   }
+  return await addToGroup(deps, peer, context.signal);
+}
+
+function versionOf({ version, stateFeatures }: JoinGroupRequest): MinorVersion {
+  const unreported = knowsPreviousFeatures(stateFeatures) ? PREVIOUS_VERSION : UNNUMBERED_VERSION;
+  return minorOf(version) ?? unreported;
 }
 
 async function addToGroup(

@@ -10,7 +10,6 @@ import {
 } from "../../control/core/networks/links.ts";
 import { askAll, type QuestionCarrier } from "../../model/node/ask.ts";
 import type { Question } from "../../model/node/questions.ts";
-import type { StateView } from "../../model/state/view.ts";
 import type { DutyDeps } from "../../state/on-changes.ts";
 
 const ROUND_MS = 20_000;
@@ -21,16 +20,12 @@ const RECHECK_MS = 3_000;
  * then it is a "suspect". One or two failures are normal for a host that is busy or has just started.
  */
 const ROUNDS_UNTIL_BROKEN = 3;
-/** Limits on `network doctor`, which starts programs on each host and does work for each pair of hosts. */
-const DOCTOR_EVERY_ROUNDS = 15;
-const DOCTOR_NODES_MAX = 50;
 
 /** Runs `network doctor`, which records what it finds. */
 export type ProbeNetwork = (signal: AbortSignal) => Promise<unknown>;
 
 export interface NetworkWatchDeps extends DutyDeps {
   readonly carrier: QuestionCarrier;
-  readonly doctor: ProbeNetwork;
 }
 
 /** Links that have failed in the last rounds, and are not recorded yet. */
@@ -41,31 +36,17 @@ type Suspects = ReadonlyMap<string, Link & { readonly rounds: number }>;
  * sessions would not reveal a network that drops only the containers' packets.
  */
 export async function watchNetwork(deps: NetworkWatchDeps, signal: AbortSignal): Promise<void> {
-  const { store, clock, logger, doctor } = deps;
+  const { clock, logger } = deps;
   let suspects: Suspects = new Map();
   for (let round = 1; ; round += 1) {
     await sleep(clock, suspects.size > 0 ? RECHECK_MS : ROUND_MS, signal, "routine");
     try {
-      if (needsDoctor(store.view, round)) await doctor(signal);
-      else suspects = await probeRound(deps, round, suspects, signal);
+      suspects = await probeRound(deps, round, suspects, signal);
     } catch (error) {
       signal.throwIfAborted();
       logger.info("cannot probe the network between the hosts", { error: errorMessage(error) });
     }
   }
-}
-
-/**
- * Whether this round runs `network doctor` instead of the link probes.
- * COMPAT(0.5): nodes of that release cannot probe links, so only the doctor can test them.
- */
-function needsDoctor(view: StateView, round: number): boolean {
-  const nodes = view.table("nodes").unordered();
-  const hasOlderNode = nodes.some(
-    node => node.status.state === "ready" && !node.description?.probesLinks,
-  );
-  if (!hasOlderNode || nodes.length > DOCTOR_NODES_MAX) return false;
-  return round % DOCTOR_EVERY_ROUNDS === 0 || brokenLinks(view).length > 0;
 }
 
 /**

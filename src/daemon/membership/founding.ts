@@ -15,7 +15,6 @@ import { normalizePem } from "../../model/state/external-ca.ts";
 import type { SwarmSpec } from "../../model/state/rows.ts";
 import { OWN_VERSION } from "../../model/state/versions.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { OWN_FEATURES } from "../../model/validation/state-features.ts";
 import { createRootCa, newJoinToken, type RootCa, signNodeCertificate } from "../../pki/ca.ts";
 import { newKeyPair } from "../../pki/keys.ts";
 import { checkDesiredRoot } from "../../pki/root-check.ts";
@@ -187,9 +186,7 @@ export function foundingRows(
   };
   return [
     cluster,
-    // `stateFeatures` lists what this release can read. Other managers report it to the leader when they
-    // join.
-    { op: "create", table: "nodes", row: { ...node, stateFeatures: OWN_FEATURES } },
+    { op: "create", table: "nodes", row: node },
     ...createIngress(
       view,
       {

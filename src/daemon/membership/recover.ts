@@ -12,7 +12,6 @@ import type { BucketAccess } from "../../model/state/bucket-rows.ts";
 import { externalCaUrls } from "../../model/state/external-ca.ts";
 import type { Availability, Cluster, Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { OWN_FEATURES } from "../../model/validation/state-features.ts";
 import { signNodeCertificate } from "../../pki/ca.ts";
 import { makeCsr } from "../../pki/csr.ts";
 import { newKeyPair } from "../../pki/keys.ts";
@@ -261,7 +260,6 @@ function founderRow(
   const nowMs = clock.nowMs();
   return {
     ...row,
-    stateFeatures: OWN_FEATURES,
     version: 0,
     createdAtMs: nowMs,
     updatedAtMs: nowMs,

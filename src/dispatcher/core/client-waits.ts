@@ -1,5 +1,5 @@
 import { type ClientWait, closedPorts } from "../../model/state/client-wait.ts";
-import type { Node, Task } from "../../model/state/rows.ts";
+import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 
 /**
@@ -27,10 +27,9 @@ export function waitOfService(tasks: readonly Task[]): ClientWait | null {
 }
 
 /** The task's wait, restricted to the ports that it has not opened yet. Null if all are open. */
-export function waitOfEndpoint(task: Task, node: Node | undefined): ClientWait | null {
+export function waitOfEndpoint(task: Task): ClientWait | null {
   const wait = liveWait(task);
-  // COMPAT(0.6): its nodes may never report that a port is open.
-  if (wait === null || node?.description?.reportsPorts !== true) return null;
+  if (wait === null) return null;
   const ports = closedPorts(wait, task.status.listening);
   return ports.length === 0 ? null : { ports, untilMs: wait.untilMs };
 }

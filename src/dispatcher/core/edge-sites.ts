@@ -1,4 +1,5 @@
 import { deepEqual } from "../../base/deep-equal.ts";
+import { ignoresSiteRules } from "../../model/previous-release/abilities.ts";
 import {
   compileConstraints,
   type NodeTest,
@@ -178,7 +179,7 @@ export class EdgeSites {
   itemsFor(node: Node | undefined): Items {
     if (node?.description?.edge === undefined || !this.#isOnEdge(node)) return NONE;
     // The node is too old for redirects and access rules.
-    if (node.description.siteRules !== true) {
+    if (ignoresSiteRules(node.description)) {
       this.#variants.old ??= withoutRules(this.#items);
       return this.#variants.old;
     }
@@ -304,7 +305,7 @@ function mapItems(
   return new Map(changed.map(item => [item.id, item]));
 }
 
-/** COMPAT(0.2): a node of release 0.2 would ignore the rules, so it gets no route that has some. */
+/** A node that would ignore the rules gets no route that has some. */
 function withoutRules(items: Items): Items {
   const settings = items.get(EDGE_ID);
   const isTrustedOnly = settings && isSettings(settings) && settings.front?.trustedOnly;
@@ -337,7 +338,7 @@ function concernsHosts(event: RowEvent): boolean {
   if (event.table !== "nodes") return false;
   const { before, after } = event;
   const [was, is] = [before?.description, after?.description];
-  return before?.spec !== after?.spec || was?.edge !== is?.edge || was?.siteRules !== is?.siteRules;
+  return before?.spec !== after?.spec || was?.edge !== is?.edge || was?.version !== is?.version;
 }
 
 function hasPassword({ spec }: Service): boolean {

@@ -446,7 +446,7 @@ function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
   const spec = specOfTask(view, task)?.spec;
   const node = view.table("nodes").get(task.nodeId);
   const hostname = spec === undefined ? "" : knownHostname(task, spec, node);
-  const wait = waitOfEndpoint(task, node);
+  const wait = waitOfEndpoint(task);
   const isAlive = task.status.hasExited !== true;
   return task.networks.flatMap(({ networkId, addresses, mac, aliases }) => {
     const own = byFamily(addresses);

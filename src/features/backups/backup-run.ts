@@ -354,11 +354,7 @@ export class BackupRun {
     const { store, logger } = this.#deps;
     const joint = this.#joint;
     const { nodeId } = this.#item;
-    if (joint === undefined || !store.view.table("nodes").get(nodeId)?.description?.joinsBackups) {
-      // COMPAT(0.4): nodes of that release take no cues, and copy on their own.
-      joint?.leave();
-      return this.#jobs.run(nodeId, job, signal, id);
-    }
+    if (joint === undefined) return this.#jobs.run(nodeId, job, signal, id);
     const ended = new LinkedController(signal);
     const jobs = new NodeJobs({ ...this.#deps, view: store.view }, { awaitsLostNodes: false });
     const conducted = joint

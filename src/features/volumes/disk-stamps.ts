@@ -28,9 +28,7 @@ export async function checkDisk(
   ask: (question: Question<"stamp-disk">) => Promise<AnswerTo<"stamp-disk">>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { description, diskStampMs: expectedMs = 0 } = nodeOf(store.view, nodeId) ?? {};
-  // COMPAT(0.5): nodes of that release keep no stamp.
-  if (description?.stampsDisk !== true) return;
+  const expectedMs = nodeOf(store.view, nodeId)?.diskStampMs ?? 0;
   const nextMs = Math.max(Math.ceil(clock.nowMs()), expectedMs + 1);
   const { stampMs } = await ask({ kind: "stamp-disk", expectedMs, nextMs });
   if (stampMs === expectedMs) return;

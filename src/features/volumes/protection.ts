@@ -1,6 +1,7 @@
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import { askAll } from "../../model/node/ask.ts";
 import type { Node } from "../../model/state/rows.ts";
+import { runsAtLeast } from "../../model/state/versions.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { isKeptRecord } from "../../model/volumes/listing.ts";
 import { onChanges } from "../../state/on-changes.ts";
@@ -28,10 +29,10 @@ function protectedNames(view: StateView): ReadonlyMap<string, readonly string[]>
   );
 }
 
-/** COMPAT(0.8): nodes of that release get their lists after their upgrade. */
-function takesList({ status, description }: Node): boolean {
+/** Nodes of earlier releases get their lists after their upgrade. */
+function takesList(node: Node): boolean {
   return (
-    status.state === "ready" && description?.safeDefaults === true && !description.isEngineLost
+    node.status.state === "ready" && runsAtLeast(node, "0.9") && !node.description?.isEngineLost
   );
 }
 

@@ -146,11 +146,7 @@ function needsOn(
   const present = runningTasksOf(view, spec)
     .filter(({ nodeId }) => candidates.includes(nodeId))
     .flatMap(task => imagesOf(readService(specOfTask(view, task)?.spec)));
-  // COMPAT(0.3): nodes of that release do not support "get-image". It was added together with standbys, so
-  // `keepsStandbys` shows that a node supports it.
-  const nodeIds = candidates
-    .filter(id => nodeOf(view, id)?.description?.keepsStandbys)
-    .slice(0, ASKED_MAX);
+  const nodeIds = candidates.slice(0, ASKED_MAX);
   return imagesOf(readService(spec))
     .filter(image => !present.includes(image))
     .map(image => ({ service: spec.Name, image, registryAuth: authOf(spec), nodeIds }));

@@ -10,7 +10,6 @@ import { allRemovedByDown } from "../../model/state/releases.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
-import { managerWithout } from "../../model/validation/state-features.ts";
 import { isUnderWay } from "../../model/volumes/moves.ts";
 import { imagesToTakeOver } from "../../model/volumes/standbys.ts";
 import { copyNameOf, mayHaveCopy } from "./registry-copies.ts";
@@ -20,9 +19,6 @@ import { copyNameOf, mayHaveCopy } from "./registry-copies.ts";
  * that no registry has, because they were built on a manager or pushed to it. Specs name them with a
  * digest of their content (content.ts), and nodes get them from managers.
  */
-
-/** The feature of the state (state-features.ts) that a service with such an image needs. */
-export const IMAGES_FEATURE = "images without a registry";
 
 /** The images without a registry that tasks of this spec run or mount. */
 export function clusterImagesOf(spec: ServiceSpec | undefined): readonly string[] {
@@ -119,17 +115,6 @@ export function neededNames(view: StateView): ReadonlySet<string> {
 }
 
 /**
- * Whether every node can get images from managers. Otherwise a node of an earlier release would look
- * for such an image in a registry.
- */
-export function canAllTake(view: StateView): boolean {
-  if (managerWithout(view, IMAGES_FEATURE) !== null) return false;
-  return [...view.table("nodes").all()].every(
-    ({ status, description }) => status.state === "down" || description?.takesImages === true,
-  );
-}
-
-/**
  * Chooses between the two digests of an image (content.ts). A digest that a service already has is
  * kept, so that an unchanged image restarts nothing.
  * STORED(0.2): its services have the literal digest.
@@ -143,10 +128,7 @@ export function chooseDigest(
   if (content === literal) return content;
   const needed = neededImages(view);
   const stored = [content, literal].find(digest => needed.has(`${name}@${digest}`));
-  const allKnowContentDigests = [...view.table("nodes").all()].every(
-    ({ status, description }) => status.state === "down" || description?.contentDigests === true,
-  );
-  return stored ?? (allKnowContentDigests ? content : literal);
+  return stored ?? content;
 }
 
 function imagesRunBy(services: readonly Pick<Service, "spec">[], name: string): readonly string[] {

@@ -30,6 +30,7 @@ export type ProblemKind =
   | "clone"
   | "drained-host"
   | "reboot"
+  | "version"
   | "firewall"
   | "disk"
   | "network"

@@ -10,7 +10,7 @@ import {
   textMapOf,
   timeOf,
 } from "../api/untrusted.ts";
-import { abilitiesWith } from "../state/abilities.ts";
+import { previousAbilitiesIn } from "../previous-release/abilities.ts";
 import { decodeDiskHolders } from "../state/disk-holders.ts";
 import { PROBED } from "../state/host-faults.ts";
 import { MAX_HOST_NETWORKS } from "../state/host-networks.ts";
@@ -115,7 +115,7 @@ export function readNodeDescription(value: unknown): NodeDescription {
     plugins: itemsOf(fields["plugins"], MAX_ITEMS, pluginOf),
     ...networksOf(fields["networks"]),
     ...driversOf(fields["globalVolumeDrivers"]),
-    ...abilitiesWith(flag => fields[flag] === true),
+    ...previousAbilitiesIn(fields),
     ...(Array.isArray(fields["missing"]) && {
       missing: itemsOf(fields["missing"], MAX_ITEMS, item => boundedText(item) || null),
     }),

@@ -1,7 +1,7 @@
 import type { ServiceSpec } from "../api/service-spec.ts";
 import type { Task } from "../state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../state/task-state.ts";
-import { runsOlder } from "../state/versions.ts";
+import { isSupported, runsOlder } from "../state/versions.ts";
 import type { StateView } from "../state/view.ts";
 import { joinedNameOf } from "./options/companion.ts";
 
@@ -19,9 +19,8 @@ export function taskToJoin(view: StateView, spec: ServiceSpec): Task | string | 
     .sort((a, b) => a.slot - b.slot);
   if (task === undefined)
     return `cannot join the network of service ${name}, because it does not run: start it first`;
-  const { description } = nodeOf(task) ?? {};
-  // COMPAT(0.7): its nodes would run the job in a network namespace of its own.
-  return description?.joinsTasks ? task : runsOlder(`the host of service ${name}`);
+  const node = nodeOf(task);
+  return node && isSupported(node) ? task : runsOlder(`the host of service ${name}`);
 }
 
 /** A shared namespace does not count, because access was checked only for the named service. */

@@ -57,10 +57,7 @@ export function patchOf<T extends TableName>(
 export interface Transaction {
   readonly nowMs: number;
   readonly changes: readonly Change[];
-  /**
-   * The *state features* in the changes: the names of kinds of data that managers of earlier releases would
-   * misread. Absent: none.
-   */
+  /** What a manager must know to apply the changes, such as `swarmd 0.9`. Absent: nothing. */
   readonly features?: readonly string[];
   /**
    * Who requested the changes, as users read it: the name of a person, or `a user of host-1's
@@ -112,4 +109,13 @@ export interface Commit {
   readonly events: readonly RowEvent[];
   /** As in `Transaction`. */
   readonly by?: string;
+}
+
+/** The fields that a change writes into a row of this table. Null if it writes none. */
+export function fieldsFor<T extends TableName>(
+  table: T,
+  change: Change,
+): Partial<Tables[T]> | null {
+  if (change.op === "taskStatus" || change.op === "delete" || change.table !== table) return null;
+  return (change.op === "patch" ? change.fields : change.row) as Partial<Tables[T]>;
 }

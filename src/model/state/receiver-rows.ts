@@ -1,8 +1,5 @@
 import type { RowMeta } from "./row-meta.ts";
 
-/** A state feature: a leader of an earlier release would send nothing, and nobody would notice. */
-export const NOTIFICATIONS_FEATURE = "notifications";
-
 export const MESSAGE_FORMATS = ["slack", "discord", "ntfy", "json"] as const;
 export type MessageFormat = (typeof MESSAGE_FORMATS)[number];
 

@@ -8,12 +8,6 @@ import type { ReleaseSites } from "./site-check.ts";
 /** The stored form of a release: one deployment of a stack or compose project (docs/design/releases.md). */
 
 /**
- * The name under which the cluster stores releases only once all managers know them (a *state feature*). An
- * older swarmd would neither finish a deployment nor keep the images of the history.
- */
-export const RELEASES_FEATURE = "releases of stacks";
-
-/**
  * - `deploying`: the leader watches its services.
  * - `failed`: a service has failed, and the stack stays as it is.
  * - `rolled back`: a service has failed, and the stack has returned to an earlier release.

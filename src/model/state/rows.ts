@@ -13,7 +13,6 @@ import type {
 } from "../api/service-spec.ts";
 import type { TypeOf } from "../api/shape.ts";
 import type { IpFamily } from "../text/ip.ts";
-import type { Abilities } from "./abilities.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
 import type { ClientWait } from "./client-wait.ts";
 import type { Disk } from "./disk.ts";
@@ -64,7 +63,7 @@ export const SITE_FAULTS = ["certificate", "port"] as const;
 export type SiteFault = (typeof SITE_FAULTS)[number];
 
 /** The node's report about itself. It comes with each session, and again when it changes. */
-export interface NodeDescription extends Abilities, StrayContainers {
+export interface NodeDescription extends StrayContainers {
   /** The version of swarmd, such as `0.9.1`. Read it with `nodeVersion`. */
   readonly version?: string;
   readonly hostname: string;
@@ -225,10 +224,7 @@ export interface Node extends RowMeta {
   readonly overlayIndex?: number;
   /** While a new node is paused for the test of its encrypted tunnels: the availability that it asked for. */
   readonly admitAs?: Availability | null;
-  /**
-   * On a manager: the *state features* that it can read. These are names for kinds of stored data that
-   * earlier releases would misread. Absent: none.
-   */
+  /** What a manager has reported for a leader of the previous release (`PREVIOUS_FEATURES`). */
   readonly stateFeatures?: readonly string[];
 }
 
@@ -801,7 +797,7 @@ export interface Cluster extends RowMeta {
   readonly clusterVersion?: `${number}.${number}`;
   /** The number of the last step of src/migrations/rows that has ended. Absent: 0. */
   readonly lastMigration?: number;
-  /** Names of all state features that were ever stored. Every manager must be able to read them. */
+  /** All that log entries have ever required of their readers. Only `apply` reads it. */
   readonly stateFeatures?: readonly string[];
 }
 

@@ -1,5 +1,5 @@
 import { PRODUCT_VERSION } from "../../base/version.ts";
-import { isFromPreviousRelease } from "../previous-release/reports.ts";
+import { isFromPreviousRelease } from "../previous-release/abilities.ts";
 import { type Cluster, hostnameOf, type Node } from "./rows.ts";
 import type { StateView } from "./view.ts";
 
@@ -38,10 +38,9 @@ export const UNNUMBERED_VERSION: MinorVersion = "0.7";
 
 /** Whether daemons of the release work together with this one: it is the same, or a neighbour. */
 export function isNeighbour(version: MinorVersion): boolean {
+  if (version === OWN_VERSION) return true;
   const { major, minor } = numbersOf(OWN_VERSION);
-  return [PREVIOUS_VERSION, OWN_VERSION, `${major}.${minor + 1}`, `${major + 1}.0`].includes(
-    version,
-  );
+  return [PREVIOUS_VERSION, `${major}.${minor + 1}`, `${major + 1}.0`].includes(version);
 }
 
 /** The version for messages and tables. */
@@ -52,14 +51,31 @@ export function versionText(version: MinorVersion): string {
 /** The release that the node ran in its last session. Null before the first one. */
 export function nodeVersion({ description }: Pick<Node, "description">): MinorVersion | null {
   if (description === null) return null;
+  // The scheduler asks this for each node and task, so the usual case is not parsed.
+  if (description.version === PRODUCT_VERSION) return OWN_VERSION;
   if (description.version !== undefined) return minorOf(description.version);
   return isFromPreviousRelease(description) ? PREVIOUS_VERSION : UNNUMBERED_VERSION;
+}
+
+/** The node's version as exactly as it is known, such as `0.9.1`. Empty before its first session. */
+export function nodeVersionText(node: Pick<Node, "description">): string {
+  const minor = nodeVersion(node);
+  return node.description?.version ?? (minor === null ? "" : versionText(minor));
 }
 
 /** Whether the node is known to run this release or a later one. */
 export function runsAtLeast(node: Pick<Node, "description">, version: MinorVersion): boolean {
   const own = nodeVersion(node);
   return own !== null && compareVersions(own, version) >= 0;
+}
+
+/**
+ * Whether the node may be given work. A node of a distant release keeps its session, because its tasks
+ * would otherwise be replaced, but it may misunderstand whatever it is asked to do.
+ */
+export function isSupported(node: Pick<Node, "description">): boolean {
+  const version = nodeVersion(node);
+  return version === null || isNeighbour(version);
 }
 
 /** The version in a cluster's row. STORED(0.8): that release and earlier ones stored none. */

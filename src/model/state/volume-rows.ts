@@ -183,9 +183,6 @@ export interface VolumeMove extends RowMeta {
   readonly message: string;
 }
 
-/** A state feature: an earlier release would end each move separately, and start services on partial data. */
-export const PROJECT_RESTORE_FEATURE = "restores of projects";
-
 /** What the moves of one restore of a project have in common (docs/design/undo.md). */
 export interface ProjectRestore {
   readonly id: string;

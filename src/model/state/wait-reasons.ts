@@ -124,10 +124,11 @@ const WAIT_REASONS = {
     meaning: "The Engine would ignore an option of the service.",
     remedy: "Upgrade Docker Engine there.",
   },
-  ability: {
-    text: "swarmd too old for {feature} on {nodes}",
-    meaning: "An earlier release of swarmd would ignore an option of the service.",
-    remedy: "Upgrade swarmd there.",
+  version: {
+    text: "unsuitable version of swarmd on {nodes}",
+    meaning:
+      "That release is too far from the cluster's, or would ignore an option of the service.",
+    remedy: "Run `swarmd upgrade`.",
   },
   device: {
     text: "missing device on {nodes}",

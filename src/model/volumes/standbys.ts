@@ -7,7 +7,7 @@ import { type Change, patchOf } from "../state/change.ts";
 import { hostnameOf, type Node } from "../state/rows.ts";
 import type { SentRounds, Standby, StandbyCopy } from "../state/standby-rows.ts";
 import { isWanted } from "../state/task-state.ts";
-import { runsOlder } from "../state/versions.ts";
+import { isSupported, runsOlder } from "../state/versions.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import type { VolumeMove } from "../state/volume-rows.ts";
 import { homesOf } from "./homes.ts";
@@ -221,8 +221,8 @@ export function standbysAfter(view: StateView, move: VolumeMove): readonly Chang
 /** Why the host can be neither a home with a standby nor a standby. Null if it can. */
 export function whyNoStandbySupport(node: Node): string | null {
   const who = `node ${hostnameOf(node) || node.id}`;
-  const { keepsStandbys, standbyLack } = node.description ?? {};
-  if (keepsStandbys !== true) return runsOlder(who);
+  const { standbyLack } = node.description ?? {};
+  if (!isSupported(node)) return runsOlder(who);
   return standbyLack === undefined ? null : `${who} cannot keep a standby: ${standbyLack}`;
 }
 

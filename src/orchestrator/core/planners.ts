@@ -15,12 +15,14 @@ import { reaperPlanner } from "./reaper.ts";
 import { RemovalOrderPlanner } from "./removal-order-planner.ts";
 import { servicePlanner } from "./service-planner.ts";
 import { StartOrderPlanner } from "./start-order-planner.ts";
+import { versionPlanner } from "./version-planner.ts";
 import { volumeRecorder } from "./volume-records.ts";
 
 /** All planners, in the order of a task's life. The leader and `swarmd plan` run them. */
 export function newPlanners(dueTimes: ReadDueTimes): readonly Planner[] {
   const allocators = newAllocators();
   return [
+    versionPlanner,
     nodeIndexPlanner,
     allocators.services,
     allocators.attachments,

@@ -3,7 +3,6 @@ import { isRebooting } from "../../model/state/reboot.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { managerWithout, RELOCATION_FEATURE } from "../../model/validation/state-features.ts";
 import { nodeOf } from "./nodes.ts";
 
 /** Whether the task is replaced on another node before its host reboots. */
@@ -12,7 +11,5 @@ export function leavesForReboot(view: StateView, task: Task): boolean {
   const service = view.table("services").get(task.serviceId);
   if (service === undefined || !isWanted(task.desiredState) || task.status.state !== "running")
     return false;
-  return (
-    reasonToStay(view, service.spec) === null && managerWithout(view, RELOCATION_FEATURE) === null
-  );
+  return reasonToStay(view, service.spec) === null;
 }

@@ -1,11 +1,9 @@
 import { isIn } from "../../base/lookups.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
-import { HOMES_FEATURE } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { occupiesNode } from "../../model/state/serving.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
-import { managerWithout } from "../../model/validation/state-features.ts";
 import { homesOf, lastRuns } from "../../model/volumes/homes.ts";
 import {
   mayHaveLocalVolumes,
@@ -101,8 +99,6 @@ export function volumesOfNext(
 function mustSeek(draft: ServiceDraft, slot: number, spec: NamedSpec): boolean {
   const { view, service } = draft;
   if (draft.kind !== "number" || !dependsOnData(view, spec)) return false;
-  // A manager of an earlier release could not read the records of homes.
-  if (managerWithout(view, HOMES_FEATURE) !== null) return false;
   const parts = withCompanions(view, { id: service.id, spec });
   const names = parts.flatMap(part => namesOfSlot(part, slot));
   // `mountedNames` has null instead of a slot number for a volume that all replicas mount.

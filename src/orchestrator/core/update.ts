@@ -209,8 +209,7 @@ function mayStayBeside(
 function reusesContainer(draft: ServiceDraft, { specVersion, nodeId, slot }: Task): boolean {
   const { spec } = draft.service;
   const node = nodeOf(draft.view, nodeId);
-  // COMPAT(0.7): its nodes create a container for each task.
-  if (!node?.description?.keepsContainers || !readService(spec).placement.meets(node)) return false;
+  if (node === undefined || !readService(spec).placement.meets(node)) return false;
   return sameContainers(draft.specOf(specVersion), spec, slot);
 }
 

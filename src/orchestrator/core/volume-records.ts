@@ -1,6 +1,5 @@
 import { isIn } from "../../base/lookups.ts";
 import { initDirectoryOf } from "../../model/service/database-servers.ts";
-import { HOMES_FEATURE } from "../../model/service/options/data.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { runsContinuously } from "../../model/service/role.ts";
 import { type Change, patchOf, type RowEvent } from "../../model/state/change.ts";
@@ -9,7 +8,6 @@ import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";
-import { managerWithout } from "../../model/validation/state-features.ts";
 import { wouldKeep } from "../../model/volumes/default-keep.ts";
 import {
   homesOf,
@@ -70,16 +68,12 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
   }
   if (table === "tasks") return keysOfTask(view, before, after);
   if (table === "volumes") return servicesOfVolumes(view, [(after ?? before)?.name ?? ""]);
-  // Some records wait until all managers can read them. That may now be so, if the last manager of an older
-  // release was upgraded or removed.
-  const isUpgrade =
-    table === "nodes" && String(before?.stateFeatures) !== String(after?.stateFeatures);
   // Whether a volume is kept by default depends on the nodes that meet its writers' constraints.
   const mayFitOthers =
     table === "nodes" &&
     (before?.spec !== after?.spec ||
       before?.description?.hostname !== after?.description?.hostname);
-  return isUpgrade || mayFitOthers || (table === "members" && after === null) ? allKeys(view) : [];
+  return mayFitOthers ? allKeys(view) : [];
 }
 
 /** The service and all that mount one of its volumes. Whether a volume is kept depends on all its users. */
@@ -167,9 +161,7 @@ function planRecords(view: StateView, id: string): Plan {
   if (failedInits.length > 0 || service.pendingDelete)
     return { ...EMPTY_PLAN, changes: failedInits };
   const { stateful, isGlobal, data } = readService(service.spec);
-  // Records of services that are not stateful must wait until all managers can read them.
-  const isAllowed = managerWithout(view, HOMES_FEATURE) === null;
-  if (!stateful && (!isAllowed || !mayHaveLocalVolumes(service.spec))) return EMPTY_PLAN;
+  if (!stateful && !mayHaveLocalVolumes(service.spec)) return EMPTY_PLAN;
   if (isGlobal || data === "disposable")
     return { ...EMPTY_PLAN, changes: recordDeletions(view, service) };
   const known = new Map<Service, Runs>();
@@ -179,7 +171,7 @@ function planRecords(view: StateView, id: string): Plan {
     const nodes = runs.get(name) ?? new Map<string, Task>();
     const isUsedAwayFromHome = !keepsData(service) && isKeptElsewhere(view, name, nodes);
     const used = isUsedAwayFromHome ? new Map<string, Task>() : nodes;
-    const others = isAllowed ? view.volumesNamed(name).filter(row => !used.has(row.nodeId)) : [];
+    const others = view.volumesNamed(name).filter(row => !used.has(row.nodeId));
     const homes = others.filter(isHome);
     const left = new Set(
       homes.filter(row => used.size > 0 && isLeftBehindBy(view, service, row, runsBy)),

@@ -2,6 +2,7 @@ import type { BucketAccess } from "../../model/state/bucket-rows.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 import type { Node, TableName, Task } from "../../model/state/rows.ts";
 import { TABLE_NAMES } from "../../model/state/rows.ts";
+import { OWN_VERSION } from "../../model/state/versions.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { SlotVolume, VolumeMove } from "../../model/state/volume-rows.ts";
 import type { StateImage } from "../../state/core/snapshot-codec.ts";
@@ -59,6 +60,8 @@ export function imageOfNewGroup(
   const { index, nowMs, founder } = group;
   const restored = new RestoredVolumes(view, nowMs);
   const commonEdits: Partial<Record<TableName, RowEdit>> = {
+    // The founder is the only manager, so nobody holds the version back. Older workers count as late.
+    cluster: row => ({ ...row, clusterVersion: OWN_VERSION }),
     members: () => null,
     nodes: row => nodeInNewGroup(row as Node, founder.nodeId),
     volumes: row => restored.volume(row as SlotVolume),
@@ -74,7 +77,7 @@ export function imageOfNewGroup(
   // those of the original. For a table in both lists, this edit replaces the one above.
   const restoreEdits: Partial<Record<TableName, RowEdit>> = {
     tasks: row => restored.task(row as Task),
-    cluster: row => ({ ...row, bucketWriter: nowMs }),
+    cluster: row => ({ ...row, clusterVersion: OWN_VERSION, bucketWriter: nowMs }),
     bucket: row => ({ ...row, ...group.access, isPaused: true, writer: nowMs, replacedAtMs: null }),
     backups: row => ({ ...row, run: null, isRequested: false, isCheckRequested: false }),
   };

@@ -22,13 +22,12 @@ import { type StateView, specOfTask } from "../../model/state/view.ts";
 
 /**
  * The holder for this task. Null if there is none, if the task already has another node, or if the holder's
- * node cannot pass containers on.
+ * node was removed.
  */
 function predecessorOf(view: StateView, task: Task): Task | null {
   const holder = containerHolder(view, task);
   if (holder === null || (task.nodeId !== "" && task.nodeId !== holder.nodeId)) return null;
-  // COMPAT(0.7): its nodes create a container for each task.
-  return view.table("nodes").get(holder.nodeId)?.description?.keepsContainers ? holder : null;
+  return view.table("nodes").get(holder.nodeId) === undefined ? null : holder;
 }
 
 /**

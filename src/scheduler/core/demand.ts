@@ -5,14 +5,14 @@ import type {
 } from "../../model/api/service-spec.ts";
 import { type Constraint, labelReader, type NodeTest } from "../../model/service/constraint.ts";
 import { type EngineFeature, engineFeatures } from "../../model/service/engine-features.ts";
-import { abilitiesFor } from "../../model/service/options/all-options.ts";
+import { noveltiesOf } from "../../model/service/options/all-options.ts";
 import { hostRequirements } from "../../model/service/options/container-options.ts";
-import type { NodeAbility } from "../../model/service/options/option.ts";
 import type { Strategy } from "../../model/service/options/strategy.ts";
 import { readService, type ServiceSettings } from "../../model/service/read-service.ts";
 import { isHostPort, publishedKey } from "../../model/service/service-port.ts";
 import { PREFERENCES_MAX } from "../../model/service/spec-limits.ts";
 import type { Node } from "../../model/state/rows.ts";
+import type { MinorVersion } from "../../model/state/versions.ts";
 import { type GenericDemand, genericPool } from "./generic.ts";
 
 export interface PluginDemand {
@@ -47,8 +47,8 @@ export interface Demand {
   readonly clusterVolumes: boolean;
   /** Features that the node's Docker Engine must have. */
   readonly engineFeatures: readonly EngineFeature[];
-  /** What the node's swarmd must be able to do. */
-  readonly abilities: readonly NodeAbility<unknown>[];
+  /** The releases that brought the service's newest options. The node must run these or later ones. */
+  readonly versions: readonly MinorVersion[];
   /** Devices and other things that the host must have. */
   readonly requirements: readonly string[];
   /**
@@ -78,7 +78,7 @@ function newDemand(spec: ServiceSpec | undefined): Demand {
     preferences: preferencesOf(placement.spread),
     clusterVolumes: mounts.some(mount => mount.Type === "cluster"),
     engineFeatures: engineFeatures(service),
-    abilities: abilitiesFor(service),
+    versions: noveltiesOf(service).map(({ version }) => version),
     requirements: hostRequirements(service.hostOptions),
   };
 }

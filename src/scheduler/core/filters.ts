@@ -1,7 +1,6 @@
 import { hasFeature } from "../../model/service/engine-features.ts";
-import { ALL_OPTIONS } from "../../model/service/options/all-options.ts";
-import type { NodeAbility } from "../../model/service/options/option.ts";
 import type { Node, NodeDescription } from "../../model/state/rows.ts";
+import { isSupported, runsAtLeast } from "../../model/state/versions.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
 import { type Demand, type PluginDemand, platformKey } from "./demand.ts";
 import { hasGeneric } from "./generic.ts";
@@ -30,16 +29,6 @@ export function takesTasks(node: Node): boolean {
   return (
     node.status.state === "ready" && !isInterrupted(node) && node.spec.Availability === "active"
   );
-}
-
-/** Refuses nodes whose swarmd lacks a feature. A node that has it sets a field in its description. */
-function abilityFilter(ability: NodeAbility<unknown>): Filter {
-  return {
-    name: ability.name,
-    applies: demand => demand.abilities.includes(ability),
-    accepts: ({ node }) => node.description?.[ability.field] !== undefined,
-    phrase: count => waitReason("ability", { feature: ability.name, nodes: nodesText(count) }),
-  };
 }
 
 /**
@@ -105,7 +94,13 @@ export const FILTERS: readonly Filter[] = [
       ),
     phrase: count => waitReason("engine", { nodes: nodesText(count) }),
   },
-  ...ALL_OPTIONS.flatMap(({ ability }) => (ability === null ? [] : abilityFilter(ability))),
+  {
+    name: "version",
+    applies: () => true,
+    accepts: ({ node }, demand) =>
+      isSupported(node) && demand.versions.every(version => runsAtLeast(node, version)),
+    phrase: count => waitReason("version", { nodes: nodesText(count) }),
+  },
   {
     name: "requirements",
     applies: demand => demand.requirements.length > 0,

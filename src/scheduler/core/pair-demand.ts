@@ -63,7 +63,7 @@ function demandOfAll(own: Demand, parts: readonly Demand[]): Demand {
     platforms: parts.flatMap(part => part.platforms),
     clusterVolumes: parts.some(part => part.clusterVolumes),
     engineFeatures: parts.flatMap(part => part.engineFeatures),
-    abilities: parts.flatMap(part => part.abilities),
+    versions: parts.flatMap(part => part.versions),
     requirements: parts.flatMap(part => part.requirements),
     parts,
   };

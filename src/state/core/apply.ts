@@ -172,8 +172,8 @@ function applyChange(draft: Draft, change: Change): Refusal | null {
 }
 
 /**
- * Adds the features to the cluster's row. A feature names content of the state that older releases cannot
- * read. The row lists all that were ever stored, so that a manager that is too old can be refused.
+ * Adds what a transaction requires of its readers to the cluster's row. STORED(0.8): its logs have entries
+ * that expect the row's version after this write, so every manager must repeat it.
  */
 function recordFeatures(draft: Draft, state: StateTables, features: readonly string[]): void {
   const [cluster] = state.table("cluster").all();

@@ -1,21 +1,16 @@
 import { SwarmError } from "../../base/errors.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 import { type Cluster, TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
-import type { StateFeature } from "../../model/state/state-feature.ts";
-import { STATE_FEATURES } from "../../model/validation/state-features.ts";
-import { checkFeatures } from "./check-features.ts";
 import { deepFreeze } from "./freeze.ts";
+import { checkRequirements, requirementsOf } from "./requirements.ts";
 import { sortInSlices } from "./sort-in-slices.ts";
 import { StateTables, type StateTablesOptions } from "./tables.ts";
 
 /** Encodes the whole state as a Raft snapshot, and decodes it. The format is lines of JSON; see `lines`. */
 
-/**
- * The format of a state without "features". A feature is the name of some content that older releases
- * cannot read.
- */
+/** The format of a state that requires nothing of its reader. */
 const PLAIN_FORMAT = 1;
-/** The format of a state whose header names its features. Older releases refuse it. */
+/** The format of a state whose header lists its requirements (requirements.ts). */
 const FEATURES_FORMAT = 2;
 /** Size of a chunk, for transport and storage. */
 export const MAX_SNAPSHOT_CHUNK_BYTES = 256 * 1024;
@@ -39,10 +34,10 @@ export function stateImageOf(state: StateTables): StateImage {
   return { index: state.index, nowMs: state.nowMs, tables };
 }
 
-/** The names of the features in the state. */
+/** What the state requires of its reader. */
 function featuresOf({ tables }: StateImage): readonly string[] {
   const rows = tables.find(([name]) => name === "cluster")?.[1] ?? [];
-  return (rows as readonly Cluster[]).flatMap(({ stateFeatures = [] }) => stateFeatures);
+  return (rows as readonly Cluster[]).flatMap(requirementsOf);
 }
 
 /**
@@ -95,18 +90,12 @@ function damaged(what: string): SwarmError {
   return new SwarmError("data_loss", `the state snapshot is damaged: ${what}`);
 }
 
-export interface ImageDecoderOptions extends StateTablesOptions {
-  /** The features that this manager can read. Default: those of this release. */
-  readonly features?: readonly StateFeature[];
-}
-
 /**
  * Decodes a state from chunks of any size. Throws data_loss for damage, and failed_precondition for
- * a feature that this manager does not know.
+ * the state of a later release.
  */
 export class ImageDecoder {
   readonly #state: StateTables;
-  readonly #known: readonly StateFeature[];
   readonly #decoder = new TextDecoder("utf-8", { fatal: true });
   /** The bytes of the current line, whose newline has not arrived yet. */
   #partial: Uint8Array[] = [];
@@ -114,9 +103,8 @@ export class ImageDecoder {
   #rows = 0;
   #phase: "header" | "rows" | "done" = "header";
 
-  constructor(options: ImageDecoderOptions = {}) {
+  constructor(options: StateTablesOptions = {}) {
     this.#state = new StateTables(options);
-    this.#known = options.features ?? STATE_FEATURES;
   }
 
   push(chunk: Uint8Array): void {
@@ -175,7 +163,7 @@ export class ImageDecoder {
     if (v !== PLAIN_FORMAT && v !== FEATURES_FORMAT) {
       throw damaged(`its format is ${String(v)}, this swarmd reads up to ${FEATURES_FORMAT}`);
     }
-    checkFeatures(features, this.#known, "the state snapshot");
+    checkRequirements(features, "the state snapshot");
     if (typeof index !== "number" || typeof nowMs !== "number") throw damaged("bad header");
     this.#state.index = index;
     this.#state.nowMs = nowMs;

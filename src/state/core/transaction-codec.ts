@@ -2,21 +2,14 @@ import { SwarmError } from "../../base/errors.ts";
 import type { Change, Transaction } from "../../model/state/change.ts";
 import { MAX_CHANGES_PER_TRANSACTION } from "../../model/state/change.ts";
 import { TABLE_NAMES } from "../../model/state/rows.ts";
-import type { StateFeature } from "../../model/state/state-feature.ts";
 import { TASK_STATES } from "../../model/state/task-state.ts";
-import { featuresIn, firstUnknown, STATE_FEATURES } from "../../model/validation/state-features.ts";
-import { checkFeatures } from "./check-features.ts";
+import { checkRequirements } from "./requirements.ts";
 
-/**
- * Encodes transactions as entries of the Raft log, and decodes and validates them. A state feature names
- * content of the state that older releases cannot read.
- */
+/** Encodes transactions as entries of the Raft log, and decodes and validates them. */
 
-/** The format of an entry without state features. Every release can read it. */
+/** The format of an entry that requires nothing of its reader. */
 const PLAIN_FORMAT = 1;
-/**
- * The format of an entry that names its state features. Older releases stop when they read one.
- */
+/** The format of an entry that lists its requirements (requirements.ts). */
 const FEATURES_FORMAT = 2;
 /**
  * Maximum size of an encoded transaction. It is twice swarm mode's limit of 1.5 MB (SwarmKit
@@ -31,18 +24,14 @@ const TABLES: ReadonlySet<string> = new Set(TABLE_NAMES);
 const STATES: ReadonlySet<string> = new Set(TASK_STATES);
 
 /** Encodes a transaction as a log entry. Throws invalid_argument if it is too large for one entry. */
-export function encodeTransaction(
-  tx: Omit<Transaction, "features">,
-  known: readonly StateFeature[] = STATE_FEATURES,
-): Uint8Array {
+export function encodeTransaction(tx: Transaction): Uint8Array {
   if (tx.changes.length > MAX_CHANGES_PER_TRANSACTION) {
     throw new SwarmError(
       "invalid_argument",
       `a transaction of ${tx.changes.length} changes is above ${MAX_CHANGES_PER_TRANSACTION}: split it`,
     );
   }
-  const { nowMs, changes, by } = tx;
-  const features = featuresIn(changes, known);
+  const { nowMs, changes, by, features = [] } = tx;
   const head = features.length === 0 ? { v: PLAIN_FORMAT } : { v: FEATURES_FORMAT, features };
   const text = JSON.stringify({ ...head, nowMs, by, changes });
   const bytes = ENCODER.encode(text);
@@ -62,15 +51,11 @@ export type DecodedTransaction =
 
 /**
  * Decodes a transaction. Managers of all releases must get the same result, or their states would differ.
- * - A malformed entry gives `ok: false`, and every manager skips it. So does an entry that uses a feature
- *   without naming it, because an older manager could not notice that feature.
- * - A newer format or an unknown feature throws failed_precondition. Newer managers apply such an entry, so
- *   this one must not skip it.
+ * - A malformed entry gives `ok: false`, and every manager skips it.
+ * - A newer format or version throws failed_precondition. Newer managers apply such an entry, so this one
+ *   must not skip it.
  */
-export function decodeTransaction(
-  bytes: Uint8Array,
-  known: readonly StateFeature[] = STATE_FEATURES,
-): DecodedTransaction {
+export function decodeTransaction(bytes: Uint8Array): DecodedTransaction {
   let value: unknown;
   try {
     value = JSON.parse(DECODER.decode(bytes));
@@ -85,12 +70,10 @@ export function decodeTransaction(
       `the log holds transactions of format ${v}, this swarmd knows ${FEATURES_FORMAT}: upgrade it`,
     );
   }
-  checkFeatures(features, known, "the log");
-  if (!isTransaction(value)) return { ok: false, message: "malformed change" };
-  const unnamed = firstUnknown(featuresIn(value.changes, known), features);
-  return unnamed === null
+  checkRequirements(features, "the log");
+  return isTransaction(value)
     ? { ok: true, tx: value }
-    : { ok: false, message: `malformed change: it does not say that it holds "${unnamed}"` };
+    : { ok: false, message: "malformed change" };
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

@@ -6,10 +6,8 @@ import { deployStack } from "../../../cli/stack/requests/deploy.ts";
 import { errorMessage } from "../../../src/base/errors.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { HostRoutes } from "../../../src/model/service/host-routes.ts";
-import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { NO_STACK } from "../../support/cli-answers.ts";
 import { type Ran, runProgram } from "../../support/cli-rig.ts";
-import { SELF_ID } from "../../support/control-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 import { type ManagerRig, managerRig } from "../../support/manager-rig.ts";
 
@@ -80,8 +78,6 @@ t.test("a port that was open to everybody and is limited now is named", async t 
 t.test("a harmful change of one service is refused before any other changes", async t => {
   const asker = { ask: async () => ({}), progress: () => null, expected: () => null };
   const rig = await managerRig(t, { asker });
-  const fields = { stateFeatures: OWN_FEATURES };
-  rig.store.put({ op: "patch", table: "nodes", id: SELF_ID, fields });
   const deploy = await stack(t, rig);
   const file = (directory: string): string =>
     `services: {app: {image: a}, db: {image: postgres, environment: [PGDATA=${directory}], ` +

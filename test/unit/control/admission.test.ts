@@ -1,4 +1,5 @@
 import t from "tap";
+import { PRODUCT_VERSION } from "../../../src/base/version.ts";
 import { checkJoin } from "../../../src/control/core/networks/admission.ts";
 import { planRound } from "../../../src/control/core/networks/links.ts";
 import type { NodeAsker } from "../../../src/control/ports.ts";
@@ -76,8 +77,10 @@ class Hosts {
   #described(hostname: string, more: Partial<OverlayCapability>) {
     const overlayIndex = this.#ids.length;
     const overlay = { addr: `10.0.0.${overlayIndex}`, publicKey: "key", problem: "", ...more };
-    const abilities = { siteRules: true, probesLinks: true } as const;
-    return { overlayIndex, description: { ...DESCRIPTION, ...abilities, hostname, overlay } };
+    return {
+      overlayIndex,
+      description: { ...DESCRIPTION, version: PRODUCT_VERSION, hostname, overlay },
+    };
   }
 
   #probe(id: string, targets: readonly number[]): LinkReport {

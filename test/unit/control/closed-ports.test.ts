@@ -1,12 +1,10 @@
 import t from "tap";
-import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import { serviceProblems } from "../../../src/features/status/core/problems/services.ts";
 import type { Labels, PortConfig, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { withLabel } from "../../../src/model/service/edit-spec.ts";
+import { noveltiesOf } from "../../../src/model/service/options/all-options.ts";
 import { addressesAt } from "../../../src/model/service/options/publish-address.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import { normalizeServiceSpec } from "../../../src/model/validation/service.ts";
-import { featuresIn, SAFE_DEFAULTS_FEATURE } from "../../../src/model/validation/state-features.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
 
 /** Tests what the leader closes in new services, and what deployed ones keep. */
@@ -271,14 +269,7 @@ t.test("a site gives an internal service no way out", async t => {
 });
 
 t.test("only labels that release 0.8 cannot read wait for upgraded managers", async t => {
-  const { store } = await Shop.open();
-  const waits = (labels: Labels): boolean => {
-    const changes = createServiceChanges("id", normalizeServiceSpec(app([DB], labels)), {
-      view: store.view,
-      nowMs: 0,
-    });
-    return new Set(featuresIn(changes)).has(SAFE_DEFAULTS_FEATURE);
-  };
+  const waits = (labels: Labels): boolean => noveltiesOf(readService(app([DB], labels))).length > 0;
   const labels = [
     { [ADDRESS]: "15432=127.0.0.1" },
     { [ADDRESS]: ":5432=127.0.0.1" },

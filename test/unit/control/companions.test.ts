@@ -1,10 +1,7 @@
 import t from "tap";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
-import { asOneOff } from "../../../src/model/service/one-off.ts";
-import type { Change } from "../../../src/model/state/change.ts";
-import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { anId, aSpec, create, never, refused, update } from "../../support/control-calls.ts";
-import { type ControlRig, controlRig } from "../../support/control-rig.ts";
+import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 import { aNetwork, aNode, aStatus, aTask } from "../../support/rows.ts";
 
@@ -130,11 +127,11 @@ t.test("a rollback cannot turn a service with companions into a companion", asyn
 
 t.test("a plan places companions beside their main tasks", async t => {
   const rig = await rigWithApp(4 * 2 ** 30);
-  for (const id of ["w1"]) {
-    const row = aNode({ id });
-    const description = row.description && { ...row.description, companions: true as const };
-    rig.store.put({ op: "create", table: "nodes", row: { ...row, description } });
-  }
+  const spec = { Role: "manager", Availability: "drain" } as const;
+  rig.store.put(
+    { op: "patch", table: "nodes", id: SELF_ID, fields: { spec } },
+    { op: "create", table: "nodes", row: aNode({ id: "w1" }) },
+  );
   const serviceId = rig.store.view.serviceByName("app")?.id ?? "";
   for (const [slot, nodeId] of ["w1", "w1", ""].entries()) {
     const status = aStatus(nodeId === "" ? "pending" : "running");
@@ -146,17 +143,4 @@ t.test("a plan places companions beside their main tasks", async t => {
   const { nodes, waiting } = await rig.client.call("service.plan", args, never);
   t.match(nodes, exactly([{ nodeId: "w1", kept: 0, added: 2, removed: 0 }]));
   t.match(waiting, exactly([{ tasks: 1, reason: "waits for app.3 to run" }]));
-});
-
-t.test("managers of the first release cannot read companions", async t => {
-  const patch = (spec: NamedSpec): Change => {
-    return { op: "patch", table: "services", id: "s", fields: { spec } };
-  };
-  t.same(featuresIn([patch(companion())]), ["companions of services"]);
-  t.same(featuresIn([patch(aSpec("app"))]), []);
-  const oneOff = { ...asOneOff(companion(), false), Name: "run" };
-  t.same(featuresIn([patch(oneOff)]), [
-    "compose projects",
-    "one-off jobs in the network of a service",
-  ]);
 });

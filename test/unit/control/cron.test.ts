@@ -1,14 +1,11 @@
 import t from "tap";
 import { planText } from "../../../cli/commands/plan.ts";
-import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import { SwarmEventLog } from "../../../src/control/swarm-events.ts";
 import { exposition } from "../../../src/metrics/core/exposition.ts";
 import { stateFamilies } from "../../../src/metrics/core/state-families.ts";
 import type { CronJob } from "../../../src/model/answers/cron-job.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { endRun } from "../../../src/model/service/schedule-state.ts";
-import type { Change } from "../../../src/model/state/change.ts";
-import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { aSpec, create, never, refusal, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig } from "../../support/control-rig.ts";
 import { exactly } from "../../support/exactly.ts";
@@ -207,17 +204,4 @@ t.test("labels of swarm-cronjob work if the cluster allows them", async t => {
   await create(rig, aSpec("tool", tool));
   t.match(await understand("cronjob"), { note: /handled by service tool/ });
   t.match(await cronJob(rig, "new"), { nextMs: null });
-});
-
-t.test("a schedule is refused until all managers can read it", async t => {
-  const { view } = controlRig().store;
-  const features = (spec: NamedSpec): readonly string[] =>
-    featuresIn(createServiceChanges("a", spec, { view, nowMs: 0 }));
-  t.same(features(job("a", DAILY)), ["services on a schedule"]);
-  t.same(features(job("a", TOOL)), []);
-  const step = "schedules with steps from a number";
-  t.same(features(job("a", { "swarmd.cron": "5/15 * * * *" })), ["services on a schedule", step]);
-  const fields = { foreignLabels: ["cronjob"] };
-  const understood: Change = { op: "patch", table: "cluster", id: "cluster", fields };
-  t.same(featuresIn([understood]), ["services on a schedule"]);
 });

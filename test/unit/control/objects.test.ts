@@ -1,7 +1,6 @@
 import t from "tap";
 import { planNewNetwork } from "../../../src/control/core/networks/network-plan.ts";
 import type { Network } from "../../../src/model/state/rows.ts";
-import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { anId, aSpec, create, never, refusal, refused } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { aCluster, aNetwork, aNode, aStatus, aTask } from "../../support/rows.ts";
@@ -240,9 +239,6 @@ t.test("an external CA can have the key of the root certificate", async t => {
     { nextRoot: { certPem: pem("b"), keyPem: "b's" } },
     "the certificate stays, and the cluster signs with the new key",
   );
-  t.same(featuresIn([{ op: "patch", table: "cluster", id: "c", fields: row() }]), [
-    "root certificates of users",
-  ]);
   t.equal(await change({ SigningCACert: pem("a"), SigningCAKey: "key" }), "done");
   t.match(row(), { nextRoot: null, rootRotationInProgress: false });
   t.equal(row().rootGeneration, 1, "certificates of the next root are renewed");

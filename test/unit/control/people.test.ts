@@ -4,7 +4,6 @@ import type { Role } from "../../../src/model/access/person.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { apiNames } from "../../../src/model/state/api-port.ts";
 import type { Change } from "../../../src/model/state/change.ts";
-import { ACCESS_FEATURE } from "../../../src/model/validation/state-features.ts";
 import { newKeyPairSync } from "../../../src/pki/keys.ts";
 import { aSpec, create, never } from "../../support/control-calls.ts";
 import { controlRig, SELF_ID } from "../../support/control-rig.ts";
@@ -74,20 +73,8 @@ t.test("a person's request reaches only a leader that asks who it is", async t =
   rig.raft.leaderId = 2;
   const remove = (key: string | null) =>
     rig.client.as(key).call("service.remove", { ref: "web" }, never);
-  await t.rejects(
-    remove("a"),
-    { code: "failed_precondition" },
-    "a leader of an older release gets no request of a person",
-  );
   await remove(null);
   t.same(asked, [null]);
-  const spec = { Role: "manager", Availability: "active" } as const;
-  const status = { state: "ready", message: "", addr: "" } as const;
-  const node = rig.store.view.table("nodes").get(SELF_ID);
-  if (node === undefined) throw new Error("the rig has no node");
-  const { version: _version, createdAtMs: _created, updatedAtMs: _updated, ...fields } = node;
-  const row = { ...fields, id: "m2", spec, status, stateFeatures: [ACCESS_FEATURE] };
-  rig.store.put({ op: "create", table: "nodes", row });
   await remove("a");
   const options = { stdout: true, stderr: true, follow: false, tail: -1, sinceMs: 0 };
   const request = { serviceIds: ["s"], taskIds: [], options };

@@ -1,9 +1,7 @@
 import t from "tap";
 import { planText } from "../../../cli/commands/plan.ts";
 import { serviceDto } from "../../../src/api/dto/service.ts";
-import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
-import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import { StartOrderPlanner } from "../../../src/orchestrator/core/start-order-planner.ts";
 import { aSpec, create, never, refused, update } from "../../support/control-calls.ts";
 import { type ControlRig, controlRig } from "../../support/control-rig.ts";
@@ -63,13 +61,4 @@ t.test("an update with new tasks waits, and a rollback does not", async t => {
   t.match(waitOf(rig, id), { runs: 2 });
   await update(rig, "web", aSpec("web"), { rollback: "previous" });
   t.equal(waitOf(rig, id), null);
-});
-
-t.test("the first release of swarmd never receives such a service", t => {
-  const { view } = controlRig().store;
-  const moment = { view, nowMs: 1 };
-  const changes = createServiceChanges("s1", aSpec("web", after("db")), moment);
-  t.same(featuresIn(changes), ["services that start after others"]);
-  t.same(featuresIn(createServiceChanges("s1", aSpec("web"), moment)), []);
-  t.end();
 });

@@ -4,7 +4,6 @@ import { SwarmError } from "../../../src/base/errors.ts";
 import { isRecorded, joinRequestOf } from "../../../src/daemon/group/announcement.ts";
 import { foundingRows } from "../../../src/daemon/membership/founding.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
-import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { createRootCa } from "../../../src/pki/ca.ts";
 import { KernelRng, newIdSource } from "../../../src/system/kernel-rng.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
@@ -24,7 +23,7 @@ function manager(addr: string): {
   store.put({
     op: "create",
     table: "nodes",
-    row: aNode({ id: "n3", stateFeatures: OWN_FEATURES }),
+    row: aNode({ id: "n3" }),
   });
   store.put({ op: "create", table: "members", row: member });
   const readBarrier = async (): Promise<void> => {

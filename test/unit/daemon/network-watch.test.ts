@@ -11,7 +11,7 @@ import { VirtualClock } from "../../support/virtual-clock.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
 /** Hosts n1, n2, … whose links pass packets of up to `passes(from, to)` bytes. */
-function watched(t: Test, hosts: number, abilities: object = { probesLinks: true }) {
+function watched(t: Test, hosts: number) {
   const clock = new VirtualClock();
   const store = new MemoryStore(clock);
   const indexes = Array.from({ length: hosts }, (_, i) => i + 1);
@@ -20,14 +20,13 @@ function watched(t: Test, hosts: number, abilities: object = { probesLinks: true
   for (const overlayIndex of indexes) {
     const node = aNode({ id: `n${overlayIndex}`, overlayIndex });
     const overlay = { addr: "10.0.0.1", publicKey: "", problem: "" };
-    const description = { ...node.description, ...abilities, overlay } as NodeDescription;
+    const description = { ...node.description, overlay } as NodeDescription;
     store.put({ op: "create", table: "nodes", row: { ...node, description } });
   }
   const scene = {
     passes: (_from: number, _to: number): number => 1500,
     silent: "",
     probes: 0,
-    doctors: 0,
     pass: (seconds: number) => elapse(clock, seconds * 1_000),
     problems: () => networkProblems(store.view, []).map(({ text }) => text),
     avoided: () => [...nodesUnder(store.view, "avoid")],
@@ -44,13 +43,9 @@ function watched(t: Test, hosts: number, abilities: object = { probesLinks: true
     const heard = { plain: indexes.filter(from => scene.passes(from, own) > 0), sealed: [] };
     return { probe: { triedBytes: 1500, plain, sealed: null }, heard };
   };
-  const doctor = async () => {
-    scene.doctors += 1;
-    throw new Error("a failed probe does not end the term");
-  };
   const term = new AbortController();
   const running = watchNetwork(
-    { store, clock, logger: silentLogger, carrier: { ask }, doctor },
+    { store, clock, logger: silentLogger, carrier: { ask } },
     term.signal,
   );
   t.teardown(() => Promise.allSettled([running, term.abort()]));
@@ -93,10 +88,4 @@ t.test("a round costs each host four probes, and every link has its turn", async
   t.equal(scene.probes, 4 * 40);
   await scene.pass(220);
   t.same(scene.problems(), ["Containers on n27 cannot be reached from n1"]);
-});
-
-t.test("the doctor runs only for nodes of earlier releases", async t => {
-  const [old, current] = [watched(t, 2, {}), watched(t, 2)];
-  await Promise.all([old.pass(600), current.pass(600)]);
-  t.same([old.doctors, current.doctors], [2, 0]);
 });

@@ -3,7 +3,6 @@ import { ownImages, pushRefusal } from "../../../src/images/core/push-rights.ts"
 import { copyNameOf } from "../../../src/images/core/registry-copies.ts";
 import {
   baseInUse,
-  canAllTake,
   chooseDigest,
   imageInUse,
   mayTake,
@@ -14,26 +13,20 @@ import type { ContainerSpec, Mount } from "../../../src/model/api/service-spec.t
 import { engineFeatures } from "../../../src/model/service/engine-features.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import type { Change } from "../../../src/model/state/change.ts";
-import { type Node, specRowId } from "../../../src/model/state/rows.ts";
-import { STATE_FEATURES } from "../../../src/model/validation/state-features.ts";
+import { specRowId } from "../../../src/model/state/rows.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { aNode, aService, aTask, createService } from "../../support/rows.ts";
 
 const IMAGE = `app:2@sha384:${"a".repeat(96)}`;
 const OTHER = `app:2@sha384:${"b".repeat(96)}`;
-const stateFeatures = STATE_FEATURES.map(({ name }) => name);
 
-function node(id: string, takesImages: boolean, fields: Partial<Node> = {}): Change {
-  const row = aNode({ id, ...fields });
-  const { description } = row;
-  if (description === null) throw new Error("the node has no description");
-  const able = takesImages ? { ...description, takesImages: true as const } : description;
-  return { op: "create", table: "nodes", row: { ...row, description: able } };
+function node(id: string): Change {
+  return { op: "create", table: "nodes", row: aNode({ id }) };
 }
 
-function manager(id: string, features: readonly string[]): readonly Change[] {
+function manager(id: string): readonly Change[] {
   const row = { id: "1", nodeId: id, raftId: 1, addr: `${id}:2377` };
-  return [node(id, true, { stateFeatures: features }), { op: "create", table: "members", row }];
+  return [node(id), { op: "create", table: "members", row }];
 }
 
 t.test("managers may have every image, workers those of their tasks", async t => {
@@ -41,7 +34,7 @@ t.test("managers may have every image, workers those of their tasks", async t =>
   const spec = { Name: "web", TaskTemplate: { ContainerSpec: { Image: IMAGE } } };
   const version = { id: specRowId("s1", 1), serviceId: "s1", specVersion: 1, spec };
   store.put(
-    ...[...manager("m1", stateFeatures), node("w1", true), node("w2", true)],
+    ...[...manager("m1"), node("w1"), node("w2")],
     { op: "create", table: "serviceSpecs", row: version },
     {
       op: "create",
@@ -96,47 +89,18 @@ t.test("a job with another image does not hide the base of the next one", async 
   t.equal(baseInUse(store.view, "shop:swarmd-build"), running);
 });
 
-t.test("such images wait until every node can get them", async t => {
-  const can = (...changes: readonly Change[]): boolean => {
-    const store = new MemoryStore();
-    store.put(...changes);
-    return canAllTake(store.view);
-  };
-  const [first, ...rest] = stateFeatures;
-  t.ok(can(...manager("m1", stateFeatures), node("w1", true)));
-  t.notOk(
-    can(...manager("m1", stateFeatures), node("w1", false)),
-    "an older worker cannot take images from managers",
-  );
-  t.notOk(
-    can(...manager("m1", [first ?? ""]), node("w1", true)),
-    "an older manager cannot give images",
-  );
-  t.ok(rest.length > 0);
-  const status = { state: "down", message: "", addr: "" } as const;
-  t.ok(
-    can(...manager("m1", stateFeatures), node("w1", false, { status })),
-    "a node that is down does not count",
-  );
-});
-
 function service(Name: string, ContainerSpec: ContainerSpec): Change[] {
   return createService(aService({ id: Name, spec: { Name, TaskTemplate: { ContainerSpec } } }));
 }
 
-t.test(
-  "an image keeps the digest that a service has, and gets one that all nodes know",
-  async t => {
-    const [content = "", literal = ""] = [IMAGE, OTHER].map(image => image.split("@")[1]);
-    const store = new MemoryStore();
-    const chosen = (): string => chooseDigest(store.view, "app:2", content, literal);
-    t.equal(chosen(), content);
-    store.put(node("old", true));
-    t.equal(chosen(), literal, "an earlier release would refuse the other one");
-    store.put({ op: "delete", table: "nodes", id: "old" }, ...service("web", { Image: OTHER }));
-    t.equal(chosen(), literal, "another digest would restart the service");
-  },
-);
+t.test("an image keeps the digest that a service has", async t => {
+  const [content = "", literal = ""] = [IMAGE, OTHER].map(image => image.split("@")[1]);
+  const store = new MemoryStore();
+  const chosen = (): string => chooseDigest(store.view, "app:2", content, literal);
+  t.equal(chosen(), content);
+  store.put(...service("web", { Image: OTHER }));
+  t.equal(chosen(), literal, "another digest would restart the service");
+});
 
 t.test("`deploy` pushes only images that are of its project, and of nobody else", async t => {
   const store = new MemoryStore();
@@ -199,7 +163,7 @@ t.test("the copy of a registry's image goes only to the nodes of its tasks", asy
   const store = new MemoryStore();
   const spec = { Name: "web", TaskTemplate: { ContainerSpec: { Image: image } } };
   store.put(
-    node("w1", true),
+    node("w1"),
     {
       op: "create",
       table: "serviceSpecs",

@@ -1,14 +1,9 @@
 import * as fc from "fast-check";
 import t from "tap";
 import { SeededRng } from "../../../src/base/rng.ts";
-import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { validateServiceLabels } from "../../../src/model/service/labels.ts";
 import { CHECK_KINDS, checksOf } from "../../../src/model/service/options/checks.ts";
 import { sameTasks } from "../../../src/model/service/spec-equality.ts";
-import type { NodeDescription } from "../../../src/model/state/rows.ts";
-import { demandOf } from "../../../src/scheduler/core/demand.ts";
-import { filtersFor } from "../../../src/scheduler/core/filters.ts";
-import { emptyNodeInfo } from "../../../src/scheduler/core/node-info.ts";
 import {
   checkStatusOf,
   dueKinds,
@@ -21,7 +16,6 @@ import { parseLocalAddresses } from "../../../src/worker/core/local-addresses.ts
 import { TaskChecks } from "../../../src/worker/task-checks.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { refusalOf } from "../../support/refusal.ts";
-import { aNode } from "../../support/rows.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { settle } from "../../support/virtual-run.ts";
 
@@ -161,23 +155,6 @@ fd000000000000000000000000000005 02 40 00 80     eth0
     "10.9.9.9",
     "fd00:0000:0000:0000:0000:0000:0000:0005",
   ]);
-});
-
-t.test("tasks with checks go to nodes that support them", async t => {
-  const filterNames = (Labels: Record<string, string>): readonly string[] =>
-    filtersFor(demandOf({ Labels })).map(({ name }) => name);
-  t.same(filterNames(READY), ["ready", "checks by label"]);
-  t.same(filterNames({}), ["ready"]);
-  const filter = filtersFor(demandOf({ Labels: READY })).find(
-    ({ name }) => name === "checks by label",
-  );
-  const accepts = (description: NodeDescription): boolean | undefined => {
-    const node = { ...aNode({ id: "n" }), version: 1, createdAtMs: 1, updatedAtMs: 1 };
-    const has = { ...node, description };
-    return filter?.accepts(emptyNodeInfo(has), demandOf({ Labels: READY }), "s");
-  };
-  t.equal(accepts(readNodeDescription({})), false);
-  t.equal(accepts(readNodeDescription({ checks: true })), true);
 });
 
 t.test("a check is repeated if this process itself was late", async t => {

@@ -6,7 +6,6 @@ import t from "tap";
 import { planServices } from "../../../cli/compose-file/core/convert-service.ts";
 import { loadFiles } from "../../../cli/compose-file/core/load.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
-import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { validateServiceLabels } from "../../../src/model/service/labels.ts";
@@ -17,15 +16,15 @@ import {
 import { type DeviceRequest, gpuText } from "../../../src/model/service/options/devices.ts";
 import { sameTasks } from "../../../src/model/service/spec-equality.ts";
 import type { Change } from "../../../src/model/state/change.ts";
-import { featuresIn } from "../../../src/model/validation/state-features.ts";
 import {
   type ContainerCreateBody,
   containerConfig,
 } from "../../../src/worker/core/container-config.ts";
 import { HostRequirements } from "../../../src/worker/docker/host-requirements.ts";
 import { aSpec, create, never, refused, update } from "../../support/control-calls.ts";
-import { controlRig } from "../../support/control-rig.ts";
+import { controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { exactly } from "../../support/exactly.ts";
+import { setVersion } from "../../support/memory-store.ts";
 import { assertProperty } from "../../support/properties.ts";
 import { refusalOf } from "../../support/refusal.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
@@ -199,7 +198,7 @@ t.test("tasks go to hosts that have their devices", async t => {
   const { view } = world.store;
   const spec = { Name: "s", Labels: { "swarmd.device": SERIAL, "swarmd.runtime": "crun" } };
   world.store.put(
-    ...[node("old"), node("w1", [SERIAL]), node("w2", ["runtime crun", SERIAL, "/dev/kvm"])],
+    ...[node("w1", [SERIAL]), node("w2", ["runtime crun", SERIAL, "/dev/kvm"])],
     ...createService(aService({ id: "s", spec })),
     {
       op: "create",
@@ -210,8 +209,7 @@ t.test("tasks go to hosts that have their devices", async t => {
   settle(world);
   t.match(
     placements(view)[0],
-    "no suitable node (missing device on 2 nodes; " +
-      "swarmd too old for container options by label on 1 node): " +
+    "no suitable node (missing device on 2 nodes): " +
       "/dev/ttyUSB0 not found on w1, w2; runtime crun not found on w2",
   );
   const described = view.table("nodes").get("w1")?.description;
@@ -308,6 +306,7 @@ t.test("hosts look for devices before a task needs them", async t => {
     },
   });
   rig.store.put(node("old"), node("silent", []), node("w1", []), node("w2", []));
+  setVersion(rig.store, "0.7.0", "old", SELF_ID);
   const spec = { ...privileged("a", { "swarmd.device": SERIAL }), Mode: { Global: {} } };
   const args = { id: "a".repeat(25), spec, fallbackName: "", registryAuth: "", ref: "" };
   const plan = await rig.client.call("service.plan", args, never);
@@ -319,7 +318,10 @@ t.test("hosts look for devices before a task needs them", async t => {
   t.same(plan.nodes.map(({ hostname }) => hostname).sort(), ["silent", "w1"]);
   t.match(
     plan.waiting.map(({ reason }) => reason),
-    exactly([`missing device on 1 node: ${SERIAL} not found on w2`, /^swarmd too old/]),
+    exactly([
+      `missing device on 1 node: ${SERIAL} not found on w2`,
+      /^unsuitable version of swarmd/,
+    ]),
   );
   asked.length = 0;
   await create(rig, privileged("b", { "swarmd.shm-size": "1g" }));
@@ -376,20 +378,6 @@ t.test("privileged options need a cluster that allows them", async t => {
   await update(rig, "agent", privileged("agent", {}));
   const rollback = update(rig, "agent", spec, { rollback: "previous" });
   t.match(await refused(rollback), told);
-});
-
-t.test("options are refused until all managers can read them", async t => {
-  const { view } = controlRig().store;
-  const features = (Labels: Record<string, string>): readonly string[] =>
-    featuresIn(createServiceChanges("a", aSpec("a", { Labels }), { view, nowMs: 0 }));
-  const NAME = ["container options by label"];
-  t.same(features({ "swarmd.device": SERIAL }), NAME);
-  t.same(features({ "swarmd.ready": "tcp://:80" }), []);
-  const set = (allowsPrivileged: boolean): Change => {
-    return { op: "patch", table: "cluster", id: "cluster", fields: { allowsPrivileged } };
-  };
-  t.same(featuresIn([set(true)]), NAME);
-  t.same(featuresIn([set(false)]), []);
 });
 
 /**

@@ -3,7 +3,6 @@ import { readTaskStatus } from "../../../src/model/node/node-report.ts";
 import { EXPOSE_LABEL } from "../../../src/model/service/options/exposed-ports.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { compareByAge } from "../../../src/model/state/task-age.ts";
-import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
 import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 import { aNetwork, aStatus } from "../../support/rows.ts";
@@ -81,13 +80,6 @@ t.test("exposed ports change no project of 0.3, and wait for its managers", asyn
   t.equal(label(), "3000");
   t.same(await changes(NEXT), [], "a client of 0.3");
   t.same(await changes(NEXT, exposing("")), ["web: exposed ports"]);
-
-  const stateFeatures = OWN_FEATURES.filter(name => name !== "exposed ports");
-  cluster.store.put(
-    { op: "create", table: "members", row: { id: "1", nodeId: "n1", raftId: 1, addr: "" } },
-    { op: "patch", table: "nodes", id: "n1", fields: { stateFeatures } },
-  );
-  t.same(await changes(WEB, exposing("3000")), ["web: image app:1"]);
 });
 
 t.test("managers take only ports from a node's report", async t => {

@@ -227,13 +227,3 @@ t.test("nobody waits at a port on which the old task did not listen", async t =>
   await REPLACEMENTS.update(world);
   t.strictSame(world.pass(20).fates, ["refused", "served"]);
 });
-
-t.test("a task on a node of 0.6 gets connections from its start", async t => {
-  const world = await World.serving();
-  for (const { id, description } of world.store.view.table("nodes").unordered()) {
-    if (description === null) continue;
-    const { reportsPorts: _new, ...old } = description;
-    world.store.put({ op: "patch", table: "nodes", id, fields: { description: old } });
-  }
-  t.strictSame((await world.stall()).fates, ["served", "waits", "refused"]);
-});

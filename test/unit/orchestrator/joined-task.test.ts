@@ -2,6 +2,7 @@ import t from "tap";
 import { oneOffOf } from "../../../cli/compose/core/one-off.ts";
 import { isTerminal } from "../../../src/model/state/task-state.ts";
 import { exactly } from "../../support/exactly.ts";
+import { setVersion } from "../../support/memory-store.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
 
 const TOOL = { image: "tool:1", labels: { "swarmd.with": "web" } };
@@ -40,11 +41,7 @@ t.test("a one-off job is refused unless it can join a task", async t => {
   const cluster = await deployed();
   await t.rejects(run(cluster, "db"), /network of service shop_db, because it does not run/);
   await t.rejects(run(cluster, "tool"), /cannot join the network of service shop_tool/);
-  for (const { id, description } of cluster.store.view.table("nodes").unordered()) {
-    if (description === null) continue;
-    const { joinsTasks: _, ...earlier } = description;
-    cluster.store.put({ op: "patch", table: "nodes", id, fields: { description: earlier } });
-  }
+  setVersion(cluster.store, "0.7.0");
   await t.rejects(run(cluster), /the host of service shop_web runs an older swarmd/);
 });
 

@@ -49,7 +49,6 @@ function cluster(node: Partial<Node>, task: Partial<Task> = {}): StateView {
     const description = row.description && {
       ...row.description,
       overlay,
-      probesLinks: true as const,
     };
     const own = {
       id,

@@ -8,7 +8,7 @@ import { loadDek } from "../../../src/daemon/disk/dek-file.ts";
 import { prepareRestoredGroup } from "../../../src/daemon/membership/recover.ts";
 import { DEFAULT_SWARM_SPEC } from "../../../src/model/service/defaults.ts";
 import { EDGE_ID } from "../../../src/model/state/edge.ts";
-import { OWN_FEATURES } from "../../../src/model/validation/state-features.ts";
+import { clusterVersion, OWN_VERSION } from "../../../src/model/state/versions.ts";
 import { nextTurn } from "../../../src/raft/driver/turns.ts";
 import { AesGcmSealer } from "../../../src/raft/storage/sealer.ts";
 import { loadBackup, takeBackup } from "../../../src/recovery/backup.ts";
@@ -185,11 +185,7 @@ t.test("a restored cluster has only this node, with a new certificate", async t 
   );
   t.equal(group.view.table("members").size, 1);
   t.match(group.view.table("nodes").get(nodeId), { spec: { Role: "manager" } });
-  t.same(
-    group.view.table("nodes").get(nodeId)?.stateFeatures,
-    OWN_FEATURES,
-    "it does not count as an older swarmd",
-  );
+  t.equal(clusterVersion(group.view), OWN_VERSION);
   t.match(group.view.table("cluster").get(ca.clusterId), { spec: DEFAULT_SWARM_SPEC });
   t.match(group.view.table("edge").get(EDGE_ID), EDGE, "it needs no new account");
   t.match(group.view.table("certificates").get(CERTIFICATE.id), CERTIFICATE);

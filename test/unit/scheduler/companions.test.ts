@@ -27,13 +27,12 @@ class World {
   readonly #caches = new PlannerCaches(this.#planners);
   readonly store = new MemoryStore(this.#clock);
 
-  addNode(id: string, memoryBytes = 2 * GIB, companions = true): void {
+  addNode(id: string, memoryBytes = 2 * GIB): void {
     const row = aNode({ id });
     const resources = { nanoCpus: 4e9, memoryBytes, generic: [] };
     const description = row.description && {
       ...row.description,
       resources,
-      ...(companions && { companions: true as const }),
     };
     this.store.put({ op: "create", table: "nodes", row: { ...row, description } });
   }
@@ -108,13 +107,4 @@ t.test("the room of a later or restarted companion stays free", async t => {
   t.same(world.show("log"), ["1 n1"]);
   t.equal(world.store.view.tasksOfService("log").length, 2, "the companion has a second task");
   t.match(world.show("bbb"), exactly([/insufficient resources/]));
-});
-
-t.test("nodes of an earlier release get no companions", async t => {
-  const world = new World();
-  world.addNode("n1", 2 * GIB, false);
-  world.addService("app", 1, 0);
-  world.addService("log", 1, 0, "app");
-  world.plan();
-  t.match(world.show("app"), exactly([/swarmd too old for companions on 1 node/]));
 });

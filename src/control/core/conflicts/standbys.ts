@@ -12,8 +12,8 @@ import { visibleServices } from "../lookup.ts";
 const STANDBYS_MAX = 50;
 
 /**
- * Refuses a standby beyond the limits. Also refuses a new standby while any node is too old for standbys, or
- * while a node that may run the service does not support them.
+ * Refuses a standby beyond the limits. Also refuses a new standby while a node that may run the service does
+ * not support them.
  */
 export function checkStandby(
   view: StateView,
@@ -33,12 +33,9 @@ export function checkStandby(
   if (readService(present).hasStandby) return;
   const { placement } = readService(spec);
   for (const node of view.table("nodes").all()) {
-    const reason = node.description === null ? null : whyNoStandbySupport(node);
-    const isOlder = node.description?.keepsStandbys !== true;
-    if (reason === null) continue;
-    if (!isOlder && !placement.meets(node)) continue;
-    const remedy = isOlder ? "" : ". Fix that, or keep the service off the node with a constraint";
-    refuse(reason + remedy);
+    const reason = whyNoStandbySupport(node);
+    if (reason !== null && placement.meets(node))
+      refuse(`${reason}. Fix that, or keep the service off the node with a constraint`);
   }
 }
 

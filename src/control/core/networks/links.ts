@@ -6,6 +6,7 @@ import { isOnTrial } from "../../../model/state/mesh.ts";
 import { MTU_OPTION, parseMtu } from "../../../model/state/overlay.ts";
 import { isEncrypted, type Node } from "../../../model/state/rows.ts";
 import { networksInUse } from "../../../model/state/serving.ts";
+import { isSupported } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { clusterOf } from "../lookup.ts";
 import type { HostAnswers } from "./doctor.ts";
@@ -68,7 +69,7 @@ function takesPart(node: Node): boolean {
   const { status, description, overlayIndex } = node;
   if (isOnTrial(node)) return false;
   const hasTunnels = description?.overlay?.problem === "" && overlayIndex !== undefined;
-  return status.state === "ready" && description?.probesLinks === true && hasTunnels;
+  return status.state === "ready" && isSupported(node) && hasTunnels;
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { EdgeNodeView, SiteView } from "../../../model/answers/edge-view.ts";
 import { LISTENING_MAX } from "../../../model/node/node-report.ts";
+import { ignoresSiteRules } from "../../../model/previous-release/abilities.ts";
 import { readConstraints, testOf } from "../../../model/service/constraint.ts";
 import { type EdgeRoute, HostRoutes, publishedBypass } from "../../../model/service/host-routes.ts";
 import { isGuarded } from "../../../model/service/options/host-guard.ts";
@@ -43,14 +44,8 @@ export function edgeNodes(view: StateView): readonly EdgeNodeView[] {
     const { edge: ownProblem } = node.description ?? {};
     const isDown = node.status.state !== "ready";
     const problem = isDown ? "the node is down" : (ownProblem ?? "its swarmd is too old");
-    return { hostname: hostnameOf(node), problem: problem || frontProblem(view, node) };
+    return { hostname: hostnameOf(node), problem };
   });
-}
-
-/** COMPAT(0.2): a node of release 0.2 knows no proxies in front. */
-function frontProblem(view: StateView, { description }: Node): string {
-  const hasFront = (view.table("edge").get(EDGE_ID)?.front ?? null) !== null;
-  return hasFront && !description?.siteRules ? "its swarmd is too old for a proxy in front" : "";
 }
 
 export class Sites {
@@ -137,13 +132,13 @@ export class Sites {
     return problem === null ? null : `closed, because ${problem}`;
   }
 
-  /** COMPAT(0.2): hosts of release 0.2 do not get routes that have rules. */
+  /** Names the hosts that do not get the route, because they would ignore its rules. */
   #oldHostsProblem(route: EdgeRoute, isInMaintenance: boolean): string | null {
     const { host, redirect } = route;
     const hasRules = isGuarded(route) || isInMaintenance || isWildcard(host);
     if (!hasRules && redirect === undefined) return null;
     this.#oldHosts ??= nodesOnEdge(this.#view)
-      .filter(({ description }) => description?.edge !== undefined && !description.siteRules)
+      .filter(({ description }) => description?.edge !== undefined && ignoresSiteRules(description))
       .map(hostnameOf)
       .join(", ");
     return this.#oldHosts === "" ? null : `closed on ${this.#oldHosts}: upgrade swarmd there`;

@@ -4,6 +4,7 @@ import { patchOf } from "../../../model/state/change.ts";
 import { type MeshState, meshOf } from "../../../model/state/mesh.ts";
 import { hostnameOf } from "../../../model/state/rows.ts";
 import { lacksOnlyDaemon } from "../../../model/state/serving.ts";
+import { isSupported } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { ADMINS, VIEWERS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
@@ -101,11 +102,10 @@ async function encryptAll(
 /** Refuses if a node cannot encrypt, because it would lose all its networks. */
 function checkNodesEncrypt(view: StateView): void {
   for (const node of view.table("nodes").all()) {
-    const { overlay, siteRules } = node.description ?? {};
+    const overlay = node.description?.overlay;
     if (overlay === undefined || overlay.problem !== "") continue;
-    // COMPAT(0.2): release 0.2, which reports no `siteRules`, cannot change a network's encryption.
-    if (overlay.publicKey !== "" && siteRules) continue;
-    const fix = siteRules
+    if (overlay.publicKey !== "" && isSupported(node)) continue;
+    const fix = isSupported(node)
       ? "install wireguard-tools there (wireguard-go too if the kernel lacks it), and restart swarmd"
       : "upgrade swarmd there";
     throw rpcError(

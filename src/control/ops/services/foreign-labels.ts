@@ -1,13 +1,9 @@
 import { errorMessage } from "../../../base/errors.ts";
 import { FOREIGN_LABELS, toolIn } from "../../../model/service/foreign-labels.ts";
 import { HostRoutes, whyNoTraefik } from "../../../model/service/host-routes.ts";
-import {
-  TRAEFIK_RULES,
-  TRAEFIK_RULES_FEATURE,
-} from "../../../model/service/options/traefik-labels.ts";
+import { TRAEFIK_RULES } from "../../../model/service/options/traefik-labels.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { managerWithout } from "../../../model/validation/state-features.ts";
 import { readDueTimes } from "../../../orchestrator/due-times.ts";
 import { ADMINS } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
@@ -32,9 +28,7 @@ async function understandLabels(
   const hasTraefik = args.foreign.includes("traefik");
   if (hasCron) checkSchedules(ctx.view);
   const { id } = clusterOf(ctx.view);
-  // Traefik's allow-lists and redirects are turned on only if every manager can read that setting.
-  const hasRules = hasTraefik && managerWithout(ctx.view, TRAEFIK_RULES_FEATURE) === null;
-  const foreignLabels = [...new Set(args.foreign), ...(hasRules ? [TRAEFIK_RULES] : [])].sort();
+  const foreignLabels = [...new Set(args.foreign), ...(hasTraefik ? [TRAEFIK_RULES] : [])].sort();
   await ctx.submit([{ op: "patch", table: "cluster", id, fields: { foreignLabels } }]);
   const cron = hasCron ? scheduleNotes(ctx.view) : [];
   const traefik = hasTraefik ? hostNameNotes(ctx.view) : [];

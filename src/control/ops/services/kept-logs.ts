@@ -18,7 +18,7 @@ interface LogOnNode extends KeptLog {
 }
 
 async function listLogs(ctx: OperationContext, { service }: OfService): Promise<LogOnNode[]> {
-  const keepers = [...ctx.view.table("nodes").all()].filter(node => node.description?.keepsLogs);
+  const keepers = [...ctx.view.table("nodes").all()].filter(node => node.description !== null);
   const nodes = keepers.filter(({ status }) => status.state === "ready");
   const away = keepers.filter(({ status }) => status.state !== "ready");
   warnOfSilence(ctx, new Map(away.map(({ id }) => [id, "it is down, and may have more logs"])));

@@ -15,10 +15,9 @@ import { readService } from "../../../model/service/read-service.ts";
 import { CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
 import { hostnameOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
+import { runsAtLeast, runsOlder, whyNotYet } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { cleanPath } from "../../../model/text/clean-path.ts";
-import { managerWithout, SAFE_DEFAULTS_FEATURE } from "../../../model/validation/state-features.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
 import {
   directoriesWrittenBy,
@@ -132,11 +131,10 @@ function whyNoBackups(view: StateView, name: string): string | null {
   if (!ORDINARY_PATH.test(path)) return "its path is a template, or is too long";
   const specs = writersOf(view, name).map(({ spec }) => spec);
   if (hostOfWriters(view, specs) === null) return "its services are not tied to one host";
-  // COMPAT(0.8): its nodes and leaders would take the name for that of a volume.
-  const manager = managerWithout(view, SAFE_DEFAULTS_FEATURE);
-  if (manager !== null) return runsOlder(`manager ${manager}`);
+  // Earlier releases would take the name for that of a volume.
   const node = nodeOfDirectory(view, name);
-  return node && !node.description?.safeDefaults ? runsOlder(`node ${hostnameOf(node)}`) : null;
+  if (node && !runsAtLeast(node, "0.9")) return runsOlder(`node ${hostnameOf(node)}`);
+  return whyNotYet(view, "0.9");
 }
 
 /**

@@ -1,6 +1,7 @@
 import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import { OFF } from "../../../model/service/options/backup.ts";
 import type { Backup, UnsentCopy } from "../../../model/state/bucket-rows.ts";
+import { isSupported } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { pinnedBackups } from "./projects.ts";
 import { backupSource } from "./schedule.ts";
@@ -20,7 +21,7 @@ export function neededShadowCopies(
   const nodes = view
     .table("nodes")
     .unordered()
-    .filter(({ status, description }) => status.state === "ready" && description?.backsUp);
+    .filter(node => node.status.state === "ready" && isSupported(node));
   const shadowCopies = new Map(nodes.map(({ id }): [string, string[]] => [id, []]));
   for (const { name, schedule } of backups) {
     if (schedule !== OFF) shadowCopies.get(backupSource(view, name).nodeId)?.push(name);

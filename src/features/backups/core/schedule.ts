@@ -3,7 +3,7 @@ import type { BackupView } from "../../../model/answers/bucket-views.ts";
 import { BACKED_UP_AT_ONCE } from "../../../model/node/backup-work.ts";
 import { type Backup, CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
 import { hostnameOf } from "../../../model/state/rows.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
+import { isSupported, runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { backupOf, isCopyInUse } from "../../../model/volumes/backups.ts";
 import { isDirectory, nodeOfDirectory } from "../../../model/volumes/directories.ts";
@@ -55,7 +55,7 @@ export function backupSource(view: StateView, name: string): Pick<WorkItem, "nod
   const held = whyHeld(view, [name], "backup");
   if (held !== null) return { nodeId: "", blocker: held };
   const blocker = runsOlder(`node ${hostnameOf(node)}`);
-  return node.description?.backsUp ? { nodeId: node.id, blocker: null } : { nodeId: "", blocker };
+  return isSupported(node) ? { nodeId: node.id, blocker: null } : { nodeId: "", blocker };
 }
 
 /**

@@ -9,7 +9,7 @@ import { operation } from "../../../control/operation.ts";
 import type { None } from "../../../control/views.ts";
 import type { BackupView, BucketView } from "../../../model/answers/bucket-views.ts";
 import { askAll } from "../../../model/node/ask.ts";
-import { BACKUP_LABEL, BUCKET_FEATURE, OFF } from "../../../model/service/options/backup.ts";
+import { BACKUP_LABEL, OFF } from "../../../model/service/options/backup.ts";
 import { DATA_LABEL } from "../../../model/service/options/data.ts";
 import {
   type BackupFields,
@@ -19,9 +19,7 @@ import {
   CLUSTER_BACKUP,
 } from "../../../model/state/bucket-rows.ts";
 import type { Change } from "../../../model/state/change.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { managerWithout } from "../../../model/validation/state-features.ts";
 import { backupOf, bucketOf, newGeneration } from "../../../model/volumes/backups.ts";
 import { newDueTimesReader } from "../../../orchestrator/due-times.ts";
 import { ofVolumeGroup } from "../../volumes/ops/access.ts";
@@ -84,8 +82,6 @@ async function setBucket(
 ): Promise<{ readonly unableNodes: number }> {
   const { view, signal } = ctx;
   checkAccess(access);
-  const older = managerWithout(view, BUCKET_FEATURE);
-  if (older !== null) refuse(runsOlder(`manager ${older}`));
   const { nodeId } = ctx.status();
   const isSame = (known: Bucket | undefined): boolean =>
     known?.address === access.address && known.password === access.password;

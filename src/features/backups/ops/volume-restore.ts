@@ -10,7 +10,7 @@ import { BACKED_UP_AT_ONCE, type BackupPart } from "../../../model/node/backup-w
 import type { DiskAmount, MeasuredVolume, VolumeReport } from "../../../model/node/volume-work.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Node } from "../../../model/state/rows.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
+import { isSupported, runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { MoveFields } from "../../../model/state/volume-rows.ts";
 import { composeCommand } from "../../../model/text/compose-commands.ts";
@@ -126,7 +126,7 @@ export async function nodeToRestoreOn(
   const [home, other] = own.length > 0 ? own : liveHomes(view, group.names);
   if (other !== undefined) refuse(`several nodes have volume ${name}: name one`);
   if (home !== undefined) return home;
-  const candidates = readyNodes(ctx).filter(({ description }) => description?.backsUp);
+  const candidates = readyNodes(ctx).filter(isSupported);
   // Ask only for free space, and about no volumes: data that a node already has under this name does not
   // matter, because the restore keeps it under another name.
   const reports = await reportsOf(ctx, candidates, [], 0);
@@ -141,7 +141,7 @@ export function checkTarget(
   size: DiskAmount,
 ): void {
   const host = nodeHostname(view, node.id);
-  if (!node.description?.backsUp) refuse(runsOlder(`node ${host}`));
+  if (!isSupported(node)) refuse(runsOlder(`node ${host}`));
   report.volumes.forEach(checkCopyable);
   const shortage = spaceShortage(host, size, report.room);
   if (shortage !== null) refuse(shortage);
@@ -232,7 +232,7 @@ async function prepareExport(
   const [backup] = (await chooseBackups(ctx, [name], [], atMs)).chosen;
   const { id: snapshot = "", bytes = 0, length } = backup ?? {};
   // The export runs on the volume's node or on the leader, which get the bucket's keys anyway.
-  const home = liveHomes(view, [name]).find(({ description }) => description?.exportsBackups);
+  const home = liveHomes(view, [name]).find(isSupported);
   const repository = resticRepository(theBucket(view), name);
   const part = { repository, snapshot, paths, bytes, length };
   return { nodeId: home?.id ?? ctx.status().nodeId, part, atMs: backup?.atMs ?? 0 };

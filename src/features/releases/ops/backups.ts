@@ -135,14 +135,8 @@ function canPrepare(view: StateView, names: readonly string[]): boolean {
     usersOfSource(view, name).some(
       ({ service }) => readService(service.spec).backup.before !== null,
     );
-  // COMPAT(0.4): nodes of that release do not wait for the leader's cue to copy.
-  const canWaitForCue = (name: string): boolean =>
-    homesOf(view, name).every(
-      home => view.table("nodes").get(home.nodeId)?.description?.joinsBackups,
-    );
   return (
-    standbysOf(view, names).length === 0 &&
-    names.every(name => isIdle(name) && !hasDump(name) && canWaitForCue(name))
+    standbysOf(view, names).length === 0 && names.every(name => isIdle(name) && !hasDump(name))
   );
 }
 

@@ -31,8 +31,7 @@ import {
 } from "../../../model/service/edit-spec.ts";
 import { imagesOf } from "../../../model/service/images.ts";
 import { restarted } from "../../../model/service/kept-containers.ts";
-import { COMPOSE_FEATURE } from "../../../model/service/options/compose.ts";
-import { EXPOSE_FEATURE, EXPOSE_LABEL } from "../../../model/service/options/exposed-ports.ts";
+import { EXPOSE_LABEL } from "../../../model/service/options/exposed-ports.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { withFullNamesOf } from "../../../model/service/short-names.ts";
 import { usersWarnings } from "../../../model/service/site-users.ts";
@@ -43,10 +42,8 @@ import type { Provenance } from "../../../model/state/release-rows.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { normalizeServiceSpec } from "../../../model/validation/service.ts";
-import { managerWithout } from "../../../model/validation/state-features.ts";
 import { bucketOf } from "../../../model/volumes/backups.ts";
 import { withSharedFiles } from "../../../model/volumes/shared-files.ts";
 import { standbyNotes } from "../../standby/core/plan-notes.ts";
@@ -116,8 +113,6 @@ export async function deployProject(
   args: DeployArgs,
 ): Promise<DeployOutcome> {
   const { name: stack, id, isPlan } = args;
-  const older = managerWithout(ctx.view, COMPOSE_FEATURE);
-  if (older !== null) refusePlainly(runsOlder(`manager ${older}`));
   const sent = {
     ...args.request,
     Services: (args.request.Services ?? []).map(normalizeServiceSpec),
@@ -383,7 +378,7 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const named = withFullNamesOf(withNewestObjects(view, sent), before?.spec);
   const wasExposed = readService(before?.spec).labels[EXPOSE_LABEL];
   const exposed = request.Exposed?.[name] ?? wasExposed ?? "";
-  const spec = withExposed(live.view, withForceUpdateOf(named, before?.spec), exposed);
+  const spec = withExposed(withForceUpdateOf(named, before?.spec), exposed);
   const registryAuth = request.RegistryAuth?.[name] ?? "";
   const args = { spec: withoutReplicaCount(spec), fallbackName: name, registryAuth };
   const read = (allowed: SentSpec, ref: string | null = null): NamedSpec =>
@@ -425,10 +420,9 @@ function authForRun({ isRun, live, stack }: Deployment, job: NamedSpec): string 
 }
 
 /** Records the image's exposed ports in a label. Only start-first updates need them. */
-function withExposed(view: StateView, spec: NamedSpec, ports: string): NamedSpec {
+function withExposed(spec: NamedSpec, ports: string): NamedSpec {
   const isNeeded = ports !== "" && readService(spec).startsFirst;
-  const isKnown = managerWithout(view, EXPOSE_FEATURE) === null;
-  return isNeeded && isKnown ? withLabel(spec, EXPOSE_LABEL, ports) : spec;
+  return isNeeded ? withLabel(spec, EXPOSE_LABEL, ports) : spec;
 }
 
 /**

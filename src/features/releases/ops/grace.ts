@@ -7,7 +7,7 @@ import type { None } from "../../../control/views.ts";
 import { type Change, patchOf } from "../../../model/state/change.ts";
 import { hostnameOf, type Service } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
+import { isSupported, runsOlder } from "../../../model/state/versions.ts";
 
 /** The longest grace period, a week. A limit is needed because the timers of nodes overflow at 24 days. */
 const SECONDS_MAX = 604_800;
@@ -40,8 +40,7 @@ export async function giveGrace(
       .filter(({ status }) => !isTerminal(status.state))
       .map(task => {
         const node = view.table("nodes").get(task.nodeId);
-        // COMPAT(0.7): nodes of that release would ignore the grace period.
-        if (node !== undefined && !node.description?.takesSignals)
+        if (node !== undefined && !isSupported(node))
           refusePlainly(runsOlder(`node ${hostnameOf(node)}`));
         return patchOf("tasks", task, { grace });
       });

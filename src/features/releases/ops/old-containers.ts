@@ -8,6 +8,7 @@ import { askAll } from "../../../model/node/ask.ts";
 import type { ComposeContainer } from "../../../model/node/compose-mounts.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { retiredName } from "../../../model/state/stray-containers.ts";
+import { runsAtLeast } from "../../../model/state/versions.ts";
 import { movedContainers, passesData, replaces } from "../../../model/volumes/predecessors.ts";
 import { readyNodes } from "../../volumes/ops/volume-reports.ts";
 import { directoryEdits } from "./directory-edits.ts";
@@ -44,8 +45,8 @@ export async function findPredecessors(
   const added = Services.filter(
     spec => view.serviceByName(spec.Name) === undefined && readService(spec).oneOff === null,
   );
-  // COMPAT(0.8): its nodes cannot answer. They report their old containers once they are upgraded.
-  const nodes = readyNodes(ctx).filter(({ description }) => description?.safeDefaults);
+  // Nodes of earlier releases cannot answer. They report their old containers once they are upgraded.
+  const nodes = readyNodes(ctx).filter(node => runsAtLeast(node, "0.9"));
   const nodeIds = added.length === 0 ? [] : nodes.map(({ id }) => id);
   const question = { kind: "compose-containers", project: stack } as const;
   const { answers, silent } = await askAll(askerOf(ctx), nodeIds, question, ctx.signal);

@@ -3,7 +3,7 @@ import { refusePlainly } from "../../../control/core/errors.ts";
 import { nodeHostname } from "../../../control/core/lookup.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import type { Node } from "../../../model/state/rows.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
+import { isSupported, runsAtLeast, runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { composeCommand } from "../../../model/text/compose-commands.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
@@ -122,16 +122,15 @@ function nodeForDirectory(view: StateView, source: Source, specs: readonly Named
       `node ${nodeHostname(view, source.nodeId)} has the earlier data of ${path}, but ${stack} ` +
         `runs on ${host}. Take a backup: ${composeCommand(stack, "backup --list")}`,
     );
-  // COMPAT(0.8): its nodes would create a volume of that name.
-  if (!node.description?.safeDefaults) refusePlainly(runsOlder(`node ${host}`));
+  // Nodes of earlier releases would create a volume of that name.
+  if (!runsAtLeast(node, "0.9")) refusePlainly(runsOlder(`node ${host}`));
   return node;
 }
 
 async function partFor(ctx: OperationContext, node: Node, own: readonly Source[]): Promise<Part> {
   const { view } = ctx;
   const host = nodeHostname(view, node.id);
-  // COMPAT(0.4): nodes of that release discard their stages at a restart, or while waiting for other nodes.
-  if (!node.description?.joinsBackups) refusePlainly(runsOlder(`node ${host}`));
+  if (!isSupported(node)) refusePlainly(runsOlder(`node ${host}`));
   const all = own.flatMap(volumesOf);
   const hasDataSetAside = own.some(source => "keptAs" in source && source.keptAs !== "");
   const report = await reportOf(ctx, node, all, hasDataSetAside ? MEASURE_WAIT_MS : 0);

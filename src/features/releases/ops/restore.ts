@@ -14,11 +14,9 @@ import { lossBeginsAt, withGap } from "../../../model/state/data-history.ts";
 import type { Provenance, Release } from "../../../model/state/release-rows.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import { occupiesNode } from "../../../model/state/serving.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { type MoveFields, PROJECT_RESTORE_FEATURE } from "../../../model/state/volume-rows.ts";
+import type { MoveFields } from "../../../model/state/volume-rows.ts";
 import { composeCommand } from "../../../model/text/compose-commands.ts";
-import { managerWithout } from "../../../model/validation/state-features.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
 import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import { isUnderWay } from "../../../model/volumes/moves.ts";
@@ -77,8 +75,6 @@ export async function restoreProject(
 ): Promise<ProjectRestoreView> {
   const { view } = ctx;
   const { name: stack, to, isPlan } = args;
-  const old = managerWithout(view, PROJECT_RESTORE_FEATURE);
-  if (old !== null) refusePlainly(runsOlder(`manager ${old}`));
   const lastRelease = args.lastRelease || (releasesOf(view, stack).at(-1)?.number ?? 0);
   checkNoNewRelease(view, stack, lastRelease);
   if (to === null) checkNotDeploying(view, stack);

@@ -15,15 +15,10 @@ import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { withRegistryAuth } from "../../../model/service/edit-spec.ts";
 import { sameService } from "../../../model/service/spec-equality.ts";
 import { otherCodeText } from "../../../model/state/data-history.ts";
-import {
-  type Provenance,
-  RELEASES_FEATURE,
-  type Release,
-} from "../../../model/state/release-rows.ts";
+import type { Provenance, Release } from "../../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { managerWithout, STOP_ORDER_FEATURE } from "../../../model/validation/state-features.ts";
 import { isDirectory } from "../../../model/volumes/directories.ts";
 import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
 import { oldDumpsOf } from "../../backups/core/project-record.ts";
@@ -157,7 +152,7 @@ function statusOf(
     }),
     runningJobs: runningJobs(view, args.name),
     files: currentOf(releasesOf(view, args.name))?.files,
-    stopsInOrder: managerWithout(view, STOP_ORDER_FEATURE) === null,
+    stopsInOrder: true,
     outdatedTasks: args.withSpecs
       ? services.flatMap(service => outdatedTasksOf(view, service))
       : [],
@@ -202,8 +197,7 @@ function recordRelease(
     const services = servicesOfStack(view, stack).map(({ spec }) => spec);
     const before = currentOf(releasesOf(view, stack))?.services ?? [];
     const changes = changesBetween(stack, before, services);
-    const isPossible = services.length > 0 && managerWithout(view, RELEASES_FEATURE) === null;
-    if (changes.length === 0 || !isPossible) return { release: 0, changes };
+    if (changes.length === 0 || services.length === 0) return { release: 0, changes };
     const watched = services
       .filter(spec => !before.some(old => sameService(old, spec)))
       .map(spec => spec.Name);

@@ -13,6 +13,7 @@ import {
   type SiteAnswer,
   type SiteCheck,
 } from "../../../model/state/site-check.ts";
+import { isSupported } from "../../../model/state/versions.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import type { DutyDeps } from "../../../state/on-changes.ts";
 
@@ -40,10 +41,10 @@ export interface CheckResult extends SiteAnswer {
   readonly check: SiteCheck;
 }
 
-/** Whether the task's node is ready and checks sites. COMPAT(0.5): nodes of that release do not. */
+/** Whether the task's node can check its sites now. */
 export function canBeAsked(view: StateView, { nodeId }: Task): boolean {
   const node = view.table("nodes").get(nodeId);
-  return node?.status.state === "ready" && node.description?.checksSites === true;
+  return node?.status.state === "ready" && isSupported(node);
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { Node } from "../../../model/state/rows.ts";
+import { isSupported } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { SlotVolume, VolumeMark } from "../../../model/state/volume-rows.ts";
 import { isUnderWay } from "../../../model/volumes/moves.ts";
@@ -16,10 +17,9 @@ export interface DueMark {
   readonly mark: VolumeMark;
 }
 
-/** Whether the node can write marks now. COMPAT(0.3): older nodes get their marks after their upgrade. */
+/** Whether the node can write marks now. One of a distant release gets them after its upgrade. */
 function takesMarks(node: Node | undefined): boolean {
-  const { marksVolumes, isEngineLost } = node?.description ?? {};
-  return node?.status.state === "ready" && marksVolumes === true && !isEngineLost;
+  return node?.status.state === "ready" && isSupported(node) && !node.description?.isEngineLost;
 }
 
 /**

@@ -32,14 +32,9 @@ export function isSeeking(task: Task): boolean {
   return task.seeksVolumes === true && isWanted(task.desiredState) && isUnplaced(task);
 }
 
-/**
- * Returns the nodes that can list their volumes. COMPAT(0.1): nodes of release 0.1 cannot; for them, the
- * records in the state decide.
- */
+/** Returns the nodes that can list their volumes. */
 export function answeringNodes(view: StateView): readonly Node[] {
-  return [...view.table("nodes").all()].filter(({ status, description }) => {
-    return status.state === "ready" && description?.findsVolumes === true;
-  });
+  return [...view.table("nodes").all()].filter(({ status }) => status.state === "ready");
 }
 
 function serviceOf(view: StateView, task: Task): Mounting {

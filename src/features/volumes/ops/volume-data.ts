@@ -38,7 +38,7 @@ import { splitWarnings } from "../core/warnings.ts";
 import { ofVolume, ofVolumeGroup } from "./access.ts";
 import { permitOf, withVolumesLocked } from "./permits.ts";
 import { checkHostsAreOff } from "./silent-hosts.ts";
-import { checkManagers, offerOf } from "./volume-moves.ts";
+import { offerOf } from "./volume-moves.ts";
 import { reportOf } from "./volume-reports.ts";
 
 /**
@@ -199,7 +199,6 @@ async function useVolume(
   args: SwitchArgs & { readonly ifOff?: boolean },
 ): Promise<MoveOffer & { readonly id: string }> {
   const { view } = ctx;
-  checkManagers(view);
   const node = findNode(view, args.node);
   const record = recordOn(view, node.id, args.name);
   // Writes that a failover has left behind may be set aside under another name, which no service mounts.
@@ -266,7 +265,6 @@ async function checkImport(
   { name, force }: SwitchArgs,
 ): Promise<{ readonly needsEmpty: boolean; readonly askGuard: () => readonly Permit[] }> {
   const { view } = ctx;
-  checkManagers(view);
   checkName(name);
   const report = await reportOf(ctx, node, [name]);
   const copy = { nodeId: node.id, name, found: report.volumes[0] };

@@ -8,15 +8,12 @@ import { operation } from "../../../control/operation.ts";
 import type { None, Ref } from "../../../control/views.ts";
 import type { MoveOffer, MoveView, PlannedMove } from "../../../model/answers/slot-views.ts";
 import type { DiskAmount, VolumeReport } from "../../../model/node/volume-work.ts";
-import { HOMES_FEATURE } from "../../../model/service/options/data.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Node } from "../../../model/state/rows.ts";
 import { occupiesNode } from "../../../model/state/serving.ts";
-import { runsOlder } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { MoveFields, VolumeMove } from "../../../model/state/volume-rows.ts";
-import { managerWithout } from "../../../model/validation/state-features.ts";
 import { whyHeld } from "../../../model/volumes/holds.ts";
 import { homesOf, isHome, recordOn } from "../../../model/volumes/homes.ts";
 import { isRoutine, lastCopyMs, MOVE_KINDS, moveOf } from "../../../model/volumes/moves.ts";
@@ -45,11 +42,6 @@ const MEASURE_WAIT_MS = 10_000;
 const TIMEOUT_MS = 30_000;
 /** The moves of one drain begin in one transaction. */
 const MOVES_AT_ONCE_MAX = 200;
-
-export function checkManagers(view: StateView): void {
-  const manager = managerWithout(view, HOMES_FEATURE);
-  if (manager !== null) refuse(runsOlder(`manager ${manager}`));
-}
 
 /** Describes a move for users, with host names and the affected services. */
 export function offerOf(
@@ -181,7 +173,6 @@ async function moveVolume(
   args: MoveVolumeArgs,
 ): Promise<readonly PlannedMove[]> {
   const { view } = ctx;
-  checkManagers(view);
   const { name } = args;
   const from = findNode(view, args.node);
   const host = nodeHostname(view, from.id);
@@ -204,7 +195,6 @@ async function moveAll(
   args: Ref & MoveOptions,
 ): Promise<readonly PlannedMove[]> {
   const { view } = ctx;
-  checkManagers(view);
   const from = findNode(view, args.ref);
   const groups: VolumeGroup[] = [];
   for (const volume of view.table("volumes").all()) {

@@ -1,6 +1,5 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { type CheckedService, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 const KINDS = ["near", "apart"] as const;
@@ -71,11 +70,4 @@ export const AFFINITY: ServiceOption<readonly AffinityRule[]> = {
   })),
   read: affinityRulesOf,
   refuse,
-  features: [
-    {
-      // An earlier release would place the tasks anywhere.
-      name: "affinity between services",
-      isIn: change => affinityRulesOf(fieldsFor("services", change)?.spec?.Labels ?? {}).length > 0,
-    },
-  ],
 };

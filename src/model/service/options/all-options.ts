@@ -20,7 +20,7 @@ import { HOST_NAMES, HOST_PROTOCOL } from "./host-names.ts";
 import { INTERNAL } from "./internal.ts";
 import { LEFT_DATA } from "./left-data.ts";
 import { ONE_OFF } from "./one-off.ts";
-import type { NodeAbility, ServiceOption } from "./option.ts";
+import type { Novelty, ServiceOption } from "./option.ts";
 import { PUBLISH_ADDRESSES } from "./publish-address.ts";
 import { RESTART_BACKOFF } from "./restart-backoff.ts";
 import { SCALE } from "./scale.ts";
@@ -102,15 +102,8 @@ export function conflictsOfOptions(values: OptionValues): readonly ConflictKind[
   return ENTRIES.flatMap(([name, option]) => option.conflicts(known[name]));
 }
 
-/**
- * The abilities that a node needs to run a service with these values. Nodes of earlier releases may lack
- * them.
- */
-export function abilitiesFor(values: OptionValues): readonly NodeAbility<unknown>[] {
+/** What a service with these values uses that the previous release does not know. */
+export function noveltiesOf(values: OptionValues): readonly Novelty<unknown>[] {
   const known: Readonly<Record<string, unknown>> = values;
-  const needed: NodeAbility<unknown>[] = [];
-  for (const [name, { ability }] of ENTRIES) {
-    if (ability?.isNeeded(known[name]) === true) needed.push(ability);
-  }
-  return needed;
+  return ENTRIES.flatMap(([name, { novelty }]) => (novelty?.isUsed(known[name]) ? [novelty] : []));
 }

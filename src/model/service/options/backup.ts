@@ -6,12 +6,6 @@ import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./
 
 /** The labels `swarmd.backup*`, which say when and how a service's volumes are backed up. */
 
-/**
- * The name under which the cluster stores backups only once all managers know them (a *state feature*). An
- * earlier release would start tasks with an empty volume although it has a backup.
- */
-export const BUCKET_FEATURE = "backups in a bucket";
-
 export const BACKUP_LABEL = "swarmd.backup";
 const KEEP_LABEL = "swarmd.backup.keep";
 export const PAUSE_LABEL = "swarmd.backup.pause";
@@ -117,7 +111,6 @@ export const BACKUP: ServiceOption<BackupLabels> = {
     if (unmounted !== undefined)
       throw refusal(`label ${SKIP_LABEL}: nothing is mounted at ${unmounted}`);
   },
-  features: [{ name: BUCKET_FEATURE, tables: ["bucket", "backups"] }],
 };
 
 /** The schedule of a volume that gets no backups. */

@@ -207,9 +207,4 @@ export const CHECKS: ServiceOption<Checks> = {
   read: checksOf,
   // Changed checks replace the tasks, so that the update waits until the new checks succeed.
   ofTasks: labels => labelsWith(labels, isCheckLabel),
-  ability: {
-    name: "checks by label",
-    isNeeded: checks => Object.keys(checks).length > 0,
-    field: "checks",
-  },
 };

@@ -1,4 +1,3 @@
-import { fieldsFor } from "../../state/state-feature.ts";
 import { NO_CLAIMS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /**
@@ -65,19 +64,4 @@ export const CLUSTER_IMAGE_OPTION: ServiceOption<boolean> = {
   conflicts: isUsed => (isUsed ? ["platforms"] : []),
   labels: [],
   read: (_labels, { image }) => isClusterImage(image),
-  ability: {
-    name: "images without a registry",
-    isNeeded: isUsed => isUsed,
-    field: "takesImages",
-  },
-  features: [
-    {
-      // An earlier release would look for the image in a registry.
-      name: "images without a registry",
-      isIn: change => {
-        const { TaskTemplate: task } = fieldsFor("services", change)?.spec ?? {};
-        return isClusterImage(task?.ContainerSpec?.Image ?? "");
-      },
-    },
-  ],
 };

@@ -2,7 +2,6 @@ import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { isDnsName } from "../../api/validate-names.ts";
 import { scoped, stackOf, unscoped } from "../../state/stack-names.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { RUN_LABEL } from "./one-off.ts";
 import { type CheckedService, labelsWith, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
@@ -101,21 +100,4 @@ export const COMPANION: ServiceOption<string | null> = {
   refuse,
   // A change of the main service replaces the companion's tasks.
   ofTasks: labels => labelsWith(labels, key => key === WITH_LABEL),
-  ability: {
-    name: "companions",
-    isNeeded: main => main !== null,
-    field: "companions",
-  },
-  features: [
-    {
-      // An earlier release would run the tasks on any node, without their main tasks.
-      name: "companions of services",
-      isIn: change => mainNameOf(fieldsFor("services", change)?.spec?.Labels ?? {}) !== null,
-    },
-    {
-      // An earlier release would take the job for a companion, and run it beside each task.
-      name: "one-off jobs in the network of a service",
-      isIn: change => joinedNameOf(fieldsFor("services", change)?.spec?.Labels ?? {}) !== null,
-    },
-  ],
 };

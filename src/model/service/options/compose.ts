@@ -1,5 +1,4 @@
 import { badRequest } from "../../api/validate-errors.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import {
   type CheckedService,
   labelsWith,
@@ -22,12 +21,6 @@ export const STOPPED_LABEL = "swarmd.compose.stopped";
 
 /** The image that `swarmd compose pull` has found for the next deployment. */
 export const PULLED_LABEL = "swarmd.compose.pulled";
-
-/**
- * The name under which the cluster stores compose services only once all managers know them (a *state
- * feature*). An earlier release would stop unhealthy containers, and forget the files of projects.
- */
-export const COMPOSE_FEATURE = "compose projects";
 
 /**
  * Validates the mounts that get files of the project, such as `./conf`. Their service needs the compose
@@ -84,19 +77,4 @@ export const COMPOSE: ServiceOption<boolean> = {
   read: labels => labels[COMPOSE_LABEL] === "true",
   refuse: checkProjectFiles,
   ofTasks: labels => labelsWith(labels, key => key === COMPOSE_LABEL),
-  ability: { name: COMPOSE_FEATURE, isNeeded: isCompose => isCompose, field: "compose" },
-  features: [
-    {
-      name: COMPOSE_FEATURE,
-      isIn: change => fieldsFor("services", change)?.spec?.Labels?.[COMPOSE_LABEL] !== undefined,
-    },
-    {
-      // An earlier release would refuse each update of such a service, and start it in a rollback.
-      name: "compose stop and pull",
-      isIn: change => {
-        const labels = fieldsFor("services", change)?.spec?.Labels ?? {};
-        return STOPPED_LABEL in labels || PULLED_LABEL in labels;
-      },
-    },
-  ],
 };

@@ -1,6 +1,5 @@
 import { ifValid } from "../../../base/errors.ts";
 import type { Labels } from "../../api/service-spec.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { parseSize } from "../../text/quantities.ts";
 import type { Claim } from "../claim.ts";
 import { type DeviceOptions, parseDevices, parseGpus } from "./devices.ts";
@@ -248,19 +247,4 @@ export const CONTAINER_OPTIONS: ServiceOption<HostOptions> = {
   })),
   read: hostOptions,
   ofTasks: labels => labelsWith(labels, isContainerOption),
-  ability: {
-    name: "container options by label",
-    isNeeded: options => Object.keys(options).length > 0,
-    // Only nodes that know these options report which devices they lack, in the field `missing`.
-    field: "missing",
-  },
-  features: [
-    {
-      // An earlier release would run the containers without their devices.
-      name: "container options by label",
-      isIn: change =>
-        fieldsFor("cluster", change)?.allowsPrivileged === true ||
-        Object.keys(fieldsFor("services", change)?.spec?.Labels ?? {}).some(isContainerOption),
-    },
-  ],
 };

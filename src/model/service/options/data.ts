@@ -1,6 +1,5 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { perTaskVolume } from "../local-volumes.ts";
 import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, oneOf, type ServiceOption } from "./option.ts";
 import { isStateful } from "./stateful.ts";
@@ -14,9 +13,6 @@ export const STANDBY_VALUE = "standby";
 export function saysKeep(labels: Labels = {}): boolean {
   return labels[DATA_LABEL] === "keep" || labels[DATA_LABEL] === STANDBY_VALUE;
 }
-
-/** A state feature: an earlier release would start the tasks anywhere, and list their volumes as unused. */
-export const HOMES_FEATURE = "homes of volumes";
 
 /**
  * What a task does if the node with its local volumes cannot run it:
@@ -58,13 +54,4 @@ export const DATA: ServiceOption<DataRule> = {
     if (perTask === null) return;
     throw refusal(`label ${DATA_LABEL}=${value}: volume ${perTask} has another name in each task`);
   },
-  features: [
-    {
-      name: HOMES_FEATURE,
-      tables: ["moves"],
-      isIn: change =>
-        fieldsFor("volumes", change)?.kind !== undefined ||
-        fieldsFor("services", change)?.spec?.Labels?.[DATA_LABEL] === "keep",
-    },
-  ],
 };

@@ -1,11 +1,7 @@
-import { fieldsFor } from "../../state/state-feature.ts";
 import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /** Stores the key `expose` of compose files, for which Docker's services have no field. */
 export const EXPOSE_LABEL = "swarmd.compose.expose";
-
-/** A state feature: an earlier release would refuse every update of a service with the label. */
-export const EXPOSE_FEATURE = "exposed ports";
 
 export interface PortRange {
   readonly first: number;
@@ -31,10 +27,4 @@ export const EXPOSED_PORTS: ServiceOption<readonly PortRange[]> = {
       const [, first, last = first] = RANGE.exec(range) ?? [];
       return first === undefined ? [] : { first: Number(first), last: Number(last) };
     }),
-  features: [
-    {
-      name: EXPOSE_FEATURE,
-      isIn: change => fieldsFor("services", change)?.spec?.Labels?.[EXPOSE_LABEL] !== undefined,
-    },
-  ],
 };

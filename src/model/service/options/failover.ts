@@ -1,4 +1,3 @@
-import { fieldsFor } from "../../state/state-feature.ts";
 import { parseDurationMs } from "../../text/durations.ts";
 import { NO_CLAIMS, NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
@@ -25,11 +24,4 @@ export const FAILOVER: ServiceOption<number> = {
   read: ({ [FAILOVER_LABEL]: text = "" }) =>
     text === "never" ? Number.POSITIVE_INFINITY : (parseDurationMs(text) ?? 0),
   // A leader of an earlier release would not wait.
-  features: [
-    {
-      name: "waits before a failover",
-      tables: [],
-      isIn: change => fieldsFor("services", change)?.spec?.Labels?.[FAILOVER_LABEL] !== undefined,
-    },
-  ],
 };

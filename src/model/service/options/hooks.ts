@@ -1,10 +1,8 @@
 import { isIn } from "../../../base/lookups.ts";
 import { fieldsOf, jsonOf } from "../../api/untrusted.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { labelsWith, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 export const HOOKS_LABEL = "swarmd.compose.hooks";
-const HOOKS_FEATURE = "hooks of compose services";
 
 /** A command that runs in a task's container. The fields are those of the Engine's exec. */
 export interface Hook {
@@ -62,15 +60,4 @@ export const HOOKS: ServiceOption<Hooks> = {
   ],
   read: ({ [HOOKS_LABEL]: text }) => (text === undefined ? null : parseHooks(text)) ?? {},
   ofTasks: labels => labelsWith(labels, key => key === HOOKS_LABEL),
-  ability: {
-    name: HOOKS_FEATURE,
-    isNeeded: hooks => Object.keys(hooks).length > 0,
-    field: "runsHooks",
-  },
-  features: [
-    {
-      name: HOOKS_FEATURE,
-      isIn: change => fieldsFor("services", change)?.spec?.Labels?.[HOOKS_LABEL] !== undefined,
-    },
-  ],
 };

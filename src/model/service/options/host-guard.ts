@@ -1,5 +1,4 @@
 import type { Labels } from "../../api/service-spec.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { parseNetworks } from "../../text/address-list.ts";
 import { NO_CONFLICTS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
@@ -55,11 +54,4 @@ export const HOST_GUARD: ServiceOption<HostGuard> = {
     },
   ],
   read,
-  features: [
-    {
-      // An earlier release would serve the names to everybody.
-      name: "protected host names",
-      isIn: change => isGuarded(read(fieldsFor("services", change)?.spec?.Labels ?? {})),
-    },
-  ],
 };

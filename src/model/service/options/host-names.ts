@@ -3,7 +3,6 @@ import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { isWildcard } from "../../state/edge.ts";
 import { HOST_PROTOCOLS, type HostProtocol } from "../../state/host-protocol.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import {
   type CheckedService,
   NO_CLAIMS,
@@ -147,24 +146,6 @@ export const HOST_NAMES: ServiceOption<readonly HostRoute[]> = {
     },
   ],
   read: hostRoutesOf,
-  features: [
-    {
-      // An earlier release would not allocate the ports through which the edge reaches the containers.
-      name: "host names of services",
-      tables: ["edge", "certificates"],
-      isIn: change =>
-        hostRoutesOf(fieldsFor("services", change)?.spec?.Labels ?? {}).length > 0 ||
-        fieldsFor("cluster", change)?.foreignLabels?.includes("traefik") === true,
-    },
-    {
-      // An earlier release would serve no name of a label with a wildcard, and no redirect.
-      name: "redirects and wildcards",
-      isIn: change =>
-        hostRoutesOf(fieldsFor("services", change)?.spec?.Labels ?? {}).some(
-          ({ host, redirect }) => isWildcard(host) || redirect !== undefined,
-        ),
-    },
-  ],
 };
 
 export const HOST_PROTOCOL: ServiceOption<HostProtocol> = {

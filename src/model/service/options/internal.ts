@@ -29,5 +29,5 @@ export const INTERNAL: ServiceOption<boolean> = {
   ],
   read: labels => labels[INTERNAL_LABEL] === "true",
   ofTasks: labels => labelsWith(labels, key => key === INTERNAL_LABEL),
-  ability: { name: "internal services", isNeeded: isInternal => isInternal, field: "safeDefaults" },
+  novelty: { name: "internal services", version: "0.9", isUsed: isInternal => isInternal },
 };

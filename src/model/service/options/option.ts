@@ -1,6 +1,5 @@
 import type { Labels } from "../../api/service-spec.ts";
-import type { AbilityFlag } from "../../state/abilities.ts";
-import type { StateFeature } from "../../state/state-feature.ts";
+import type { MinorVersion } from "../../state/versions.ts";
 import type { Claim } from "../claim.ts";
 import type { ConflictKind } from "../conflicts.ts";
 import type { DockerSettings } from "../docker-settings.ts";
@@ -27,16 +26,13 @@ interface LabelFamily {
   readonly check: (key: string, value: string, labels: Labels) => void;
 }
 
-/** An ability that a node needs for tasks with an option. Nodes of earlier releases lack it. */
-export interface NodeAbility<T> {
-  /** Completes the message "swarmd too old for …". */
+/** Values of an option that the previous release would ignore or misread. */
+export interface Novelty<T> {
+  /** A plural, which begins the message "… need swarmd 0.9". */
   readonly name: string;
-  isNeeded(value: T): boolean;
-  /**
-   * The field of a node's description that only nodes with the ability send: a flag, or `missing`, the list
-   * of devices that the host lacks.
-   */
-  readonly field: AbilityFlag | "missing";
+  /** The release that brought them. */
+  readonly version: MinorVersion;
+  isUsed(value: T): boolean;
 }
 
 /** The settings of a service that an option's `refuse` may read. */
@@ -77,12 +73,8 @@ export interface ServiceOption<T> {
   readonly refuse: ((service: CheckedService) => void) | null;
   /** The labels on which a container depends. If one changes, the tasks are replaced. */
   readonly ofTasks: ((labels: Labels) => Labels) | null;
-  readonly ability: NodeAbility<T> | null;
-  /**
-   * The data of this option that managers of earlier releases would misread. The leader stores it only once
-   * all managers know it.
-   */
-  readonly features: readonly StateFeature[];
+  /** Such values wait for the cluster's version, and their tasks avoid nodes of earlier releases. */
+  readonly novelty: Novelty<T> | null;
 }
 
 export const NO_CLAIMS = (): readonly Claim[] => [];
@@ -93,8 +85,7 @@ export const OPTION_DEFAULTS = {
   family: null,
   refuse: null,
   ofTasks: null,
-  ability: null,
-  features: [],
+  novelty: null,
 } as const;
 
 /** Go's strconv.ParseBool reads these texts as true. */

@@ -262,9 +262,5 @@ export const PUBLISH_ADDRESSES: ServiceOption<PublishAddresses> = {
   ],
   read,
   refuse,
-  ability: {
-    name: "addresses of ports without a number",
-    isNeeded: namesTarget,
-    field: "safeDefaults",
-  },
+  novelty: { name: "addresses of ports without a number", version: "0.9", isUsed: namesTarget },
 };

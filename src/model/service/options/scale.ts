@@ -1,7 +1,6 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import type { MetricSource } from "../../node/usage.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { readTarget } from "./checks.ts";
 import { saysKeep } from "./data.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
@@ -167,11 +166,4 @@ export const SCALE: ServiceOption<Scale | null> = {
   ],
   read: scaleOf,
   refuse,
-  features: [
-    {
-      // An earlier release would go back to the replicas of the spec.
-      name: "replicas by load",
-      isIn: change => scaleOf(fieldsFor("services", change)?.spec?.Labels ?? {}) !== null,
-    },
-  ],
 };

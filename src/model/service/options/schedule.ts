@@ -1,6 +1,5 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { parseDurationMs } from "../../text/durations.ts";
 import {
   type CheckedService,
@@ -88,14 +87,6 @@ function scheduleOfTool(labels: Labels): Schedule | null {
   };
 }
 
-/**
- * Whether the expression has a field such as `5/15` (every 15, from 5 on), which early releases cannot
- * read.
- */
-function hasOpenStep(labels: Labels = {}): boolean {
-  return /(?:^|[\s,])\d+\//.test(labels[CRON_LABEL] ?? "");
-}
-
 function read(labels: Labels): Schedule | null {
   const expression = labels[CRON_LABEL];
   if (expression === undefined) return scheduleOfTool(labels);
@@ -168,18 +159,4 @@ export const SCHEDULE: ServiceOption<Schedule | null> = {
   ],
   read,
   refuse,
-  features: [
-    {
-      // An earlier release would run the tasks at once, or never.
-      name: "services on a schedule",
-      isIn: change =>
-        (fieldsFor("cluster", change)?.foreignLabels?.length ?? 0) > 0 ||
-        (fieldsFor("services", change)?.schedule ?? null) !== null,
-    },
-    {
-      // An earlier release would never start the service.
-      name: "schedules with steps from a number",
-      isIn: change => hasOpenStep(fieldsFor("services", change)?.spec?.Labels),
-    },
-  ],
 };

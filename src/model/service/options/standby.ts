@@ -1,13 +1,9 @@
 import { refusal } from "../../api/validate-errors.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { hasSlotVolumes } from "../local-volumes.ts";
 import { DATA_LABEL, STANDBY_VALUE } from "./data.ts";
 import { type CheckedService, NO_CLAIMS, OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 export const STANDBY_LABEL = `${DATA_LABEL}=${STANDBY_VALUE}`;
-
-/** A state feature: an earlier release would ignore the value, and start the tasks without their data. */
-export const STANDBY_FEATURE = "standby copies of volumes";
 
 /** Why the service cannot have a standby. Null if it can. */
 function reasonAgainst(service: CheckedService): string | null {
@@ -27,12 +23,4 @@ export const STANDBY: ServiceOption<boolean> = {
     const reason = service.labels[DATA_LABEL] === STANDBY_VALUE ? reasonAgainst(service) : null;
     if (reason !== null) throw refusal(`label ${STANDBY_LABEL}: ${reason}`);
   },
-  ability: { name: "standby copies", isNeeded: hasStandby => hasStandby, field: "keepsStandbys" },
-  features: [
-    {
-      name: STANDBY_FEATURE,
-      tables: ["standbys"],
-      isIn: change => fieldsFor("services", change)?.spec?.Labels?.[DATA_LABEL] === STANDBY_VALUE,
-    },
-  ],
 };

@@ -1,5 +1,4 @@
 import type { Labels } from "../../api/service-spec.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { OPTION_DEFAULTS, type ServiceOption } from "./option.ts";
 
 /**
@@ -68,11 +67,4 @@ export const START_ORDER: ServiceOption<readonly Dependency[]> = {
     },
   ],
   read: dependenciesOf,
-  features: [
-    {
-      // An earlier release would start the tasks at once.
-      name: "services that start after others",
-      isIn: change => (fieldsFor("services", change)?.startWait ?? null) !== null,
-    },
-  ],
 };

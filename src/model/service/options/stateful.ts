@@ -1,7 +1,6 @@
 import type { Labels } from "../../api/service-spec.ts";
 import { refusal } from "../../api/validate-errors.ts";
 import { stackOf, unscoped } from "../../state/stack-names.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import type { DockerUpdate } from "../docker-settings.ts";
 import { perTaskVolume, sharedVolume } from "../local-volumes.ts";
 import {
@@ -77,14 +76,6 @@ export const STATEFUL: ServiceOption<boolean> = {
   },
   // A change of the label replaces the tasks, because a running container cannot change its identity.
   ofTasks: labels => (isStateful(labels) ? { [STATEFUL_LABEL]: "true" } : {}),
-  features: [
-    {
-      // An earlier release would start a second task of a slot while a node is down.
-      name: "stateful services",
-      tables: ["volumes"],
-      isIn: change => isStateful(fieldsFor("services", change)?.spec?.Labels ?? {}),
-    },
-  ],
 };
 
 export const START_IN_ORDER: ServiceOption<boolean> = {

@@ -1,7 +1,6 @@
 import { PORT_MAX } from "../../../base/units.ts";
 import type { Labels } from "../../api/service-spec.ts";
 import type { HostProtocol } from "../../state/host-protocol.ts";
-import { fieldsFor } from "../../state/state-feature.ts";
 import { parseNetworks } from "../../text/address-list.ts";
 import { readWwwRedirect, type WwwRedirect } from "../traefik-redirect.ts";
 import { readRule } from "../traefik-rule.ts";
@@ -33,7 +32,6 @@ export interface TraefikRoute extends HostRoute {
  * COMPAT(0.2): release 0.2 served no service with such rules, and an upgrade must not change that.
  */
 export const TRAEFIK_RULES = "traefik-rules";
-export const TRAEFIK_RULES_FEATURE = "allow-lists and redirects of Traefik";
 
 type Options = ReadonlyMap<string, string>;
 
@@ -224,10 +222,4 @@ export const TRAEFIK_LABELS: ServiceOption<readonly TraefikRoute[]> = {
   conflicts: NO_CONFLICTS,
   labels: [],
   read,
-  features: [
-    {
-      name: TRAEFIK_RULES_FEATURE,
-      isIn: change => fieldsFor("cluster", change)?.foreignLabels?.includes(TRAEFIK_RULES) === true,
-    },
-  ],
 };

@@ -23,6 +23,7 @@ import { storedName } from "../../../../src/model/volumes/directories.ts";
 import { newDueTimesReader } from "../../../../src/orchestrator/due-times.ts";
 import { never } from "../../../support/control-calls.ts";
 import { exactly } from "../../../support/exactly.ts";
+import { setVersion } from "../../../support/memory-store.ts";
 import { ProjectCluster, projectSpec } from "../../../support/project-cluster.ts";
 import { elapse } from "../../../support/virtual-run.ts";
 
@@ -196,8 +197,7 @@ t.test("directories do not make a project too large for its backup", async t => 
 
 t.test("a node of 0.8.0 gets no directories", async t => {
   const { cluster, view } = await project(service("db", [bind("/srv/data"), volume("shop_db")]));
-  const { safeDefaults: _, ...description } = view.table("nodes").get("n1")?.description ?? {};
-  cluster.store.put({ op: "patch", table: "nodes", id: "n1", fields: { description } as object });
+  setVersion(cluster.store, "0.8.0", "n1");
   t.strictSame(await lead(t, cluster).pass(1), ["shop_db"]);
   t.match(unsavedData(view)[0]?.reason, "node n1 runs an older swarmd");
 });

@@ -6,7 +6,6 @@ import { withheldUntil } from "../../../../src/features/backups/core/former-owne
 import { lastOrderOf, writerOf } from "../../../../src/features/backups/core/receipts.ts";
 import type { Snapshot } from "../../../../src/model/node/backup-work.ts";
 import { STACK_LABEL } from "../../../../src/model/state/stack-names.ts";
-import { OWN_FEATURES } from "../../../../src/model/validation/state-features.ts";
 import { removeData } from "../../../../src/model/volumes/backups.ts";
 import { slotVolumeId } from "../../../../src/model/volumes/slot-volumes.ts";
 import { anId, create, never, refusal } from "../../../support/control-calls.ts";
@@ -18,7 +17,6 @@ import { aNode, aStatus, aTask } from "../../../support/rows.ts";
 /** What the operations of the bucket refuse, and where a restore goes. */
 
 const ACCESS = { address: "/mnt/backups", credentials: {}, password: "p".repeat(32) };
-const ABLE = { backsUp: true, compose: true } as const;
 const RESTORE = { id: "restore", name: "data", to: "", atMs: null, force: false, isPlan: false };
 
 function aSnapshot(digit: number, bytes = 100): Snapshot {
@@ -77,11 +75,10 @@ async function world(form: DataForm = { data: "keep" }) {
     op: "patch",
     table: "nodes",
     id: SELF_ID,
-    fields: { spec, stateFeatures: OWN_FEATURES },
+    fields: { spec },
   });
   for (const id of ["w1", "w2"]) {
-    const { description, ...node } = aNode({ id });
-    const row = { ...node, description: description && { ...description, ...ABLE } };
+    const row = aNode({ id });
     store.put({ op: "create", table: "nodes", row });
   }
   const serviceId = await create(rig, dataSpec("db", { volumes: ["data", "wal"], ...form }));
@@ -370,8 +367,7 @@ t.test("a lost volume is restored beside the other data of its project", async t
   for (const nodeId of ["w2", "w3"]) {
     const rig = await world();
     const { store } = rig;
-    const { description, ...node } = aNode({ id: "w3" });
-    const row = { ...node, description: description && { ...description, ...ABLE } };
+    const row = aNode({ id: "w3" });
     store.put({ op: "create", table: "nodes", row });
     await create(rig, dataSpec("web", { data: "keep", volumes: ["up"] }));
     for (const { id, spec } of [...store.view.table("services").all()]) {

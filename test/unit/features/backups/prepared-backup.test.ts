@@ -26,10 +26,7 @@ async function shop(t: Test, labels: Record<string, string> = {}) {
     db: { volume: "shop_db", node: "n1", labels },
     web: { volume: "shop_files", node: "n2" },
   });
-  for (const { id, description } of sim.pass(20).store.view.table("nodes").unordered()) {
-    const fields = { description: description && { ...description, joinsBackups: true as const } };
-    store.put({ op: "patch", table: "nodes", id, fields });
-  }
+  sim.pass(20);
   const row = { id: BUCKET_ID, address: "/b", credentials: {}, password: "", isPaused: false };
   store.put({ op: "create", table: "bucket", row });
   const parts = new Map<string, JointPart>();

@@ -1,4 +1,5 @@
 import t from "tap";
+import { PRODUCT_VERSION } from "../../../../src/base/version.ts";
 import { EdgeSites } from "../../../../src/dispatcher/core/edge-sites.ts";
 import { edgeView } from "../../../../src/features/edge/core/edge-view.ts";
 import { hexPrefixes } from "../../../../src/features/edge/core/maps.ts";
@@ -10,7 +11,6 @@ import { withHostNamesOf } from "../../../../src/model/service/edit-spec.ts";
 import { publishedBypass } from "../../../../src/model/service/host-routes.ts";
 import { EDGE_ID } from "../../../../src/model/state/edge.ts";
 import { STACK_LABEL } from "../../../../src/model/state/stack-names.ts";
-import { OWN_FEATURES } from "../../../../src/model/validation/state-features.ts";
 import { aSpec, create, never, refusal, refused } from "../../../support/control-calls.ts";
 import { controlRig } from "../../../support/control-rig.ts";
 import { exactly } from "../../../support/exactly.ts";
@@ -25,7 +25,8 @@ async function cluster(...hosts: readonly string[]) {
   const { store, client } = rig;
   await client.call("edge.on", { front: { noCertificates: true } }, never);
   for (const id of ["new", ...hosts]) {
-    const description = readNodeDescription({ hostname: id, edge: "", siteRules: id !== "old" });
+    const version = id === "old" ? undefined : PRODUCT_VERSION;
+    const description = readNodeDescription({ hostname: id, edge: "", version });
     store.put({ op: "create", table: "nodes", row: aNode({ id, description }) });
   }
   const sites = new EdgeSites(text => `<${text}>`);
@@ -243,14 +244,6 @@ t.test("rules in labels of Traefik count after the labels are switched on again"
   });
   t.equal(rig.sent("new"), undefined);
   t.match(rig.shown()?.problem, /^not served: .*--foreign-labels again/);
-  for (const { nodeId } of rig.store.view.table("members").all()) {
-    rig.store.put({
-      op: "patch",
-      table: "nodes",
-      id: nodeId,
-      fields: { stateFeatures: OWN_FEATURES },
-    });
-  }
   await rig.client.call("labels.understand", { foreign: ["traefik"] }, never);
   t.match(rig.sent("new"), { routes: exactly([{ allow: exactly(["192.0.2.7/32"]) }]) });
 });

@@ -229,7 +229,6 @@ t.test("for an hour, 503 replaces the 404 of the project's sites", async t => {
   const description = node?.description && {
     ...node.description,
     edge: "",
-    siteRules: true as const,
   };
   const routes = (of = sites): readonly string[] => {
     const items = of.itemsFor(node && description ? { ...node, description } : undefined);

@@ -1,6 +1,7 @@
 import t from "tap";
 import { isTerminal } from "../../../../src/model/state/task-state.ts";
 import { refused } from "../../../support/control-calls.ts";
+import { setVersion } from "../../../support/memory-store.ts";
 import { ProjectCluster } from "../../../support/project-cluster.ts";
 
 const shop = (web: string, replicas = 2) => ({
@@ -50,11 +51,7 @@ t.test("a grace period ends if its command changes nothing", async t => {
 t.test("a grace period is refused if it is too long, or if a node would ignore it", async t => {
   const cluster = await deployed();
   t.match(await refused(cluster.give(999_999_999)), /must be 0 to 604800 seconds/);
-  for (const { id, description } of cluster.store.view.table("nodes").unordered()) {
-    if (description === null) continue;
-    const { takesSignals: _, ...earlier } = description;
-    cluster.store.put({ op: "patch", table: "nodes", id, fields: { description: earlier } });
-  }
+  setVersion(cluster.store, "0.7.0");
   t.match(await refused(cluster.give(1)), /node .* runs an older swarmd/);
   t.same(cluster.given(), []);
 });

@@ -28,6 +28,7 @@ import {
 import { type MoveStep, patchMove } from "../../../../src/orchestrator/core/move-planner.ts";
 import { refused } from "../../../support/control-calls.ts";
 import { exactly } from "../../../support/exactly.ts";
+import { setVersion } from "../../../support/memory-store.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../../support/project-cluster.ts";
 
 /** The leader's decisions in the undo of a project. The test does the work of the nodes. */
@@ -434,10 +435,7 @@ t.test("a node of 0.4 gets no part of a restore", async t => {
   const shop = await Shop.deployed();
   await shop.release(2);
   const id = homesOf(shop.store.view, "shop_db")[0]?.nodeId ?? "";
-  const now = shop.store.view.table("nodes").get(id)?.description;
-  if (!now) throw new Error("the database has no home");
-  const { joinsBackups: _, ...description } = now;
-  shop.store.put({ op: "patch", table: "nodes", id, fields: { description } });
+  setVersion(shop.store, "0.4.0", id);
   t.match(await refused(shop.undo()), /node \S+ runs an older/);
   t.same(shop.parts, []);
 });

@@ -15,6 +15,7 @@ import {
 } from "../../../../src/model/validation/service.ts";
 import { DataCluster, type DataForm, dataSpec } from "../../../support/data-cluster.ts";
 import { exactly } from "../../../support/exactly.ts";
+import { setVersion } from "../../../support/memory-store.ts";
 import { aNode } from "../../../support/rows.ts";
 import { DB, Scene } from "../../../support/standby-scene.ts";
 
@@ -168,8 +169,8 @@ t.test("the label is refused where it cannot work", async t => {
   scene.describe("n3", { standbyLack: "its kernel has no btrfs" });
   t.throws(check({}), /node n3 cannot keep a standby: its kernel has no btrfs/);
   t.doesNotThrow(check({ host: "!=n3" }));
-  scene.store.put({ op: "create", table: "nodes", row: aNode({ id: "old" }) });
-  t.throws(check({ host: "==n1" }), /node old runs an older swarmd/);
+  setVersion(scene.store, "0.3.0", "n2");
+  t.throws(check({ host: "!=n3" }), /node n2 runs an older swarmd/);
 });
 
 t.test("no restore is advised while the standby has newer data", async t => {

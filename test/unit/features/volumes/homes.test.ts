@@ -346,21 +346,6 @@ t.test("a job that has completed does not draw the data back", async t => {
   t.same(sim.wanted("migrate"), [], "and does not run again");
 });
 
-t.test("records wait for the last manager of an earlier release", async t => {
-  const sim = new DataCluster();
-  const row = { id: "1", nodeId: "n1", raftId: 1, addr: "" };
-  sim.store.put({ op: "create", table: "members", row } as never);
-  sim.deploy("load", { volumes: [], host: "==n2", replicas: 3 }).deploy("db", { host: "==n2" });
-  sim.rest().deploy("db").rest().failAll("app:1");
-  t.equal(sim.where("db"), "n2", "the last task shows the node meanwhile");
-  t.equal(sim.store.view.table("volumes").size, 0);
-  const before = sim.wanted("db");
-  const fields = { stateFeatures: ["stateful services", "homes of volumes"] };
-  sim.store.put({ op: "patch", table: "nodes", id: "n1", fields });
-  t.ok(sim.rest().store.view.table("volumes").get("n2/data"));
-  t.same(sim.wanted("db"), before);
-});
-
 for (const when of ["before", "after"]) {
   t.test(`a copy that was replaced ${when} the removal of its host is not adopted`, async t => {
     const sim = withDb({ data: "keep" }).remove("load").rest();

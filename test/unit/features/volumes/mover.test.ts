@@ -9,14 +9,12 @@ import { mayTake } from "../../../../src/images/core/rights.ts";
 import { STILL_PULLING } from "../../../../src/model/node/image-status.ts";
 import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
 import type { StreamJob } from "../../../../src/model/node/volume-work.ts";
-import { HOMES_FEATURE } from "../../../../src/model/service/options/data.ts";
 import { BUCKET_ID } from "../../../../src/model/state/bucket-rows.ts";
 import type { VolumeMove } from "../../../../src/model/state/volume-rows.ts";
 import { isUnderWay } from "../../../../src/model/volumes/moves.ts";
 import { slotVolumeId } from "../../../../src/model/volumes/slot-volumes.ts";
 import { untilState } from "../../../../src/state/on-changes.ts";
 import { DataCluster } from "../../../support/data-cluster.ts";
-import { upgrade } from "../../../support/memory-store.ts";
 import { advanceUntil, elapse, settle } from "../../../support/virtual-run.ts";
 
 const LEADER = "n5";
@@ -35,7 +33,6 @@ function aMove(t: Test, names: string[], fields: Partial<Pick<VolumeMove, "kind"
     const row = { id: String(raftId), nodeId: `n${raftId}`, raftId, addr: `n${raftId}:2377` };
     sim.store.put({ op: "create", table: "members", row });
   }
-  upgrade(sim.store, "n2");
   const id = sim.hold({ kind: "move", names, fromId: "n1", toId: "n2" });
   sim.store.put({ op: "patch", table: "moves", id, fields });
   sim.rest();
@@ -96,12 +93,7 @@ for (const [dead, relay] of [
 }
 
 t.test("the last copies are repeated together if the source saw a container", async t => {
-  const { sim, move, finish } = aStoppedMove(t, ["data", "wal"]);
-  for (const id of ["n1", "n2"]) {
-    const known = sim.store.view.table("nodes").get(id)?.description;
-    const description = known ? { ...known, listsFiles: true as const } : null;
-    sim.store.put({ op: "patch", table: "nodes", id, fields: { description } });
-  }
+  const { move, finish } = aStoppedMove(t, ["data", "wal"]);
   const sent: Extract<StreamJob, { action: "send" }>[] = [];
   await finish((nodeId, question) => {
     if (question.kind === "relay-volume" && question.from.job.action === "send")
@@ -250,13 +242,6 @@ t.test("the kept volumes of a removed service still move together", async t => {
 for (const phase of ["copying", "stopping"] as const) {
   t.test(`a move leaves no volume behind that a deployment adds while it is ${phase}`, async t => {
     const { sim, move, finish } = aMove(t, ["data"], { phase });
-    for (const id of ["n3", "n4", "n5"])
-      sim.store.put({
-        op: "patch",
-        table: "nodes",
-        id,
-        fields: { stateFeatures: [HOMES_FEATURE] },
-      });
     sim.deploy("old", { data: "keep", host: "==n1", volumes: ["wal"] }).rest();
     sim.remove("old").rest();
     const phases = new Set<unknown>();

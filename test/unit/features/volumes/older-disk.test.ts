@@ -22,7 +22,6 @@ async function watched(t: Test) {
   };
   const stop = new AbortController();
   t.teardown(() => stop.abort());
-  scene.describe("n1", { stampsDisk: true });
   void watchDisks({ store, clock, carrier: { ask }, logger: silentLogger }, stop.signal);
   const pass = async () => {
     for (let minute = 0; minute < 20; minute += 1) await drive(clock, sleep(clock, 60_000));

@@ -10,7 +10,6 @@ import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
 import type { Change } from "../../../../src/model/state/change.ts";
 import type { NodeState } from "../../../../src/model/state/rows.ts";
 import type { TaskState } from "../../../../src/model/state/task-state.ts";
-import { featuresIn } from "../../../../src/model/validation/state-features.ts";
 import { feedTask } from "../../../../src/state/feed/core/objects.ts";
 import { fakeDaemon, runProgram } from "../../../support/cli-rig.ts";
 import { anId, create, never, refusal, refused, update } from "../../../support/control-calls.ts";
@@ -208,13 +207,6 @@ t.test("two services cannot share a volume, and all volumes of a slot are on one
   const both = { ...db(1), TaskTemplate: { ContainerSpec: { Image: "app:1", Mounts: mounts } } };
   const why = await refused(update(rig, "db", both));
   t.match(why, /db.1 would need volumes data-1 and log-1, which are on two nodes/);
-});
-
-t.test("stateful services are refused until all managers can read them", async t => {
-  const rig = await world();
-  const row = rig.store.view.serviceByName("db");
-  if (row === undefined) throw new Error("the service is there");
-  t.same(featuresIn([{ op: "create", table: "services", row }]), ["stateful services"]);
 });
 
 function addCommands(program: Command, context: CliContext): void {

@@ -5,6 +5,7 @@ import { silentLogger } from "../../../../src/base/logger.ts";
 import { MS_PER_MINUTE } from "../../../../src/base/units.ts";
 import { protectVolumes } from "../../../../src/features/volumes/protection.ts";
 import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
+import { setVersion } from "../../../support/memory-store.ts";
 import { Scene } from "../../../support/standby-scene.ts";
 import { drive } from "../../../support/virtual-run.ts";
 
@@ -28,7 +29,7 @@ t.test("each node gets its kept volumes when they change, and again after a fail
   };
   const stop = new AbortController();
   t.teardown(() => stop.abort());
-  scene.describe("n1", { safeDefaults: true });
+  setVersion(store, "0.8.0", "n2", "n3");
   void protectVolumes({ store, clock, carrier: { ask }, logger: silentLogger }, stop.signal);
   t.strictSame(await after(1), ["n1: data,files"], "nodes of 0.8.0 are not asked");
   record("cache", "plain", null);

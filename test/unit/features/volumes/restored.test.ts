@@ -93,13 +93,9 @@ class World {
   }
 }
 
-/** `db` runs on n1, and may run anywhere. Nodes of release 0.3 write no marks. */
-async function aWorld(t: Test, form: DataForm = { data: "keep" }, marksVolumes = true) {
+/** `db` runs on n1, and may run anywhere. */
+async function aWorld(t: Test, form: DataForm = { data: "keep" }) {
   const sim = new DataCluster();
-  for (const { id, description } of marksVolumes ? sim.store.view.table("nodes").unordered() : []) {
-    const fields = { description: description && { ...description, marksVolumes: true as const } };
-    sim.store.put({ op: "patch", table: "nodes", id, fields });
-  }
   sim
     .deploy("db", { ...form, host: "==n1" })
     .rest()
@@ -228,10 +224,11 @@ t.test("a home that was down when it was left has no such mark", async t => {
 });
 
 t.test("without marks, the times of the files make a task wait", async t => {
-  const old = await aWorld(t, { data: "keep" }, false);
+  const old = await aWorld(t);
   const saved = old.sim.saved();
   await old.move("n1", "n2");
-  t.same(old.asked, []);
+  // Nodes of release 0.3 wrote no marks.
+  old.sim.marks.clear();
   t.equal(await old.restore(t, saved).where(), WAITS + ON_N2);
   t.equal(await old.restore(t, old.sim.saved()).where(), "n2", "an older copy does not");
 });

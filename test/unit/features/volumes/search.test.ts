@@ -196,23 +196,6 @@ t.test("a volume with another name is new, unless a node has it", t => {
   t.end();
 });
 
-t.test("for nodes of an earlier release the records decide", t => {
-  const sim = aCluster();
-  for (const { id, description } of [...sim.store.view.table("nodes").all()]) {
-    if (description === null) continue;
-    const { findsVolumes, ...old } = description;
-    sim.store.put({ op: "patch", table: "nodes", id, fields: { description: old } });
-  }
-  sim.addService("s1", db({ on: "n2" }));
-  t.equal(outcome(sim), "n2");
-  removeService(sim);
-  sim.addService("s2", db());
-  t.equal(outcome(sim), "n2");
-  sim.joinAgain("n2", "again");
-  t.match(outcome(sim), /: starts with a new, empty volume: its old volume data-1 was not found$/);
-  t.end();
-});
-
 t.test("the node does not matter for volumes that all nodes reach", t => {
   const sim = aCluster({ n1: { "data-1": 5 }, n2: { "data-1": 9 } });
   sim.addService("s1", db({ type: "nfs" }));

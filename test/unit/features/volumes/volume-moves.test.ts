@@ -8,8 +8,6 @@ import { GIB } from "../../../../src/base/units.ts";
 import type { NodeAsker } from "../../../../src/control/ports.ts";
 import { copiesWarning, splitWarnings } from "../../../../src/features/volumes/core/warnings.ts";
 import type { MeasuredVolume, VolumeReport } from "../../../../src/model/node/volume-work.ts";
-import { HOMES_FEATURE } from "../../../../src/model/service/options/data.ts";
-import { OWN_ABILITIES } from "../../../../src/model/state/abilities.ts";
 import { allVolumes } from "../../../../src/model/volumes/listing.ts";
 import { slotVolumeId } from "../../../../src/model/volumes/slot-volumes.ts";
 import { runProgram } from "../../../support/cli-rig.ts";
@@ -17,7 +15,6 @@ import { anId, create, never, refusal, refused } from "../../../support/control-
 import { apiRig, type ControlRig, controlRig, SELF_ID } from "../../../support/control-rig.ts";
 import { type DataForm, dataSpec } from "../../../support/data-cluster.ts";
 import { exactly } from "../../../support/exactly.ts";
-import { upgrade } from "../../../support/memory-store.ts";
 import { aNode, aStatus, aTask } from "../../../support/rows.ts";
 
 /** Everything that can prevent a move is found before a task stops. */
@@ -44,7 +41,7 @@ async function world(form: DataForm = { data: "keep" }): Promise<World> {
   };
   const rig = controlRig({ asker });
   const manager = { Role: "manager", Availability: "drain" } as const;
-  const fields = { spec: manager, stateFeatures: [HOMES_FEATURE] };
+  const fields = { spec: manager };
   rig.store.put(
     { op: "patch", table: "nodes", id: SELF_ID, fields },
     { op: "create", table: "nodes", row: aNode({ id: "w1" }) },
@@ -159,12 +156,6 @@ t.test("a move is refused with its reason", async t => {
   t.match(await refusal(spread, "volume.move", MOVE), /swarmd.data=keep first/);
 });
 
-t.test("a manager of an earlier release prevents moves", async t => {
-  const rig = await world();
-  rig.store.put({ op: "patch", table: "nodes", id: SELF_ID, fields: { stateFeatures: [] } });
-  t.match(await refusal(rig, "volume.move", MOVE), /runs an older swarmd/);
-});
-
 t.test("of many requests at once one starts a move, and it can be canceled", async t => {
   const rig = await world();
   const requests = Array.from({ length: 10 }, () => ({ ...MOVE, id: anId() }));
@@ -224,10 +215,6 @@ t.test("a drain keeps the volumes of a project together, and spreads others", as
   ] as const) {
     const rig = await world({ data: "keep", labels });
     rig.store.put({ op: "create", table: "nodes", row: aNode({ id: "w3" }) });
-    for (const { id, description } of rig.store.view.table("nodes").unordered()) {
-      const fields = { description: description && { ...description, ...OWN_ABILITIES } };
-      rig.store.put({ op: "patch", table: "nodes", id, fields });
-    }
     await rig.run("wiki", "w1", { data: "keep", volumes: ["pages"], labels });
     await rig.client.call("node.moveData", { ref: "w1", id: "move", isPlan: false }, never);
     t.equal(new Set(movesIn(rig).map(({ toId }) => toId)).size, targets);
@@ -350,7 +337,6 @@ t.test("a host with a kept volume is not removed", async t => {
 
 t.test("a running service does not switch to a copy on a node without its image", async t => {
   const rig = await world();
-  upgrade(rig.store, "w2");
   rig.hosts["w2"] = { volumes: [aVolume("data")], lack: "no room" };
   const args = { node: "w2", name: "data", id: "use", force: false };
   t.match(

@@ -12,6 +12,7 @@ import { plural } from "../../../../model/text/amounts.ts";
 import { homesOf } from "../../../../model/volumes/homes.ts";
 import { withRestore } from "../../../backups/core/problems.ts";
 import { conditionProblems, probeProblem } from "./conditions.ts";
+import { versionProblem } from "./versions.ts";
 
 /** The problems of hosts and managers: absences, the quorum and reboots. */
 
@@ -57,7 +58,7 @@ export function hostProblems(
     const isRelayed = node.status.detour !== undefined;
     if (isReady && (!isAway || isRelayed)) {
       const reboot = unfinishedReboot(view, node) ?? neededReboot(view, node);
-      problems.push(firewallNote(view, node), ...conditions, reboot);
+      problems.push(firewallNote(view, node), ...conditions, reboot, versionProblem(view, node));
       continue;
     }
     // The node or its manager is absent. It gets one problem, which names the most likely cause.

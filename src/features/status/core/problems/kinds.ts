@@ -75,6 +75,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
     mayLast: (now, [topic, id = ""]) => topic === "reboot" && isAway(now, id),
   },
   reboot: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  version: { sendAfterMs: USUAL_DELAY_MS, mayLast: (now, [, id = ""]) => isAway(now, id) },
   // Gives the node time to remove unused images.
   disk: { sendAfterMs: 40 * MS_PER_S, mayLast: (now, [, id = ""]) => isAway(now, id) },
   // Waits for a second probe to confirm the fault.

@@ -34,8 +34,10 @@ export interface JoinGroupRequest {
   raftId: number;
   /** host:port of the caller's cluster port. */
   addr: string;
-  /** Names of the state features that the caller can read (docs/design/state.md). */
+  /** What a leader of the previous release wants to see instead of the version. */
   stateFeatures: string[];
+  /** The caller's version of swarmd, such as "0.9.1" (docs/design/state.md). */
+  version: string;
 }
 
 export interface JoinGroupResponse {
@@ -127,7 +129,7 @@ export const AdmitResponse: MessageFns<AdmitResponse> = {
 };
 
 function createBaseJoinGroupRequest(): JoinGroupRequest {
-  return { raftId: 0, addr: "", stateFeatures: [] };
+  return { raftId: 0, addr: "", stateFeatures: [], version: "" };
 }
 
 export const JoinGroupRequest: MessageFns<JoinGroupRequest> = {
@@ -140,6 +142,9 @@ export const JoinGroupRequest: MessageFns<JoinGroupRequest> = {
     }
     for (const v of message.stateFeatures) {
       writer.uint32(26).string(v!);
+    }
+    if (message.version !== "") {
+      writer.uint32(34).string(message.version);
     }
     return writer;
   },
@@ -179,6 +184,14 @@ export const JoinGroupRequest: MessageFns<JoinGroupRequest> = {
             }
 
             message.stateFeatures.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.version = reader.string();
             continue;
           }
         }

@@ -44,3 +44,8 @@ export function previousAbilitiesIn(report: Readonly<Record<string, unknown>>): 
 export function isFromPreviousRelease(description: object): boolean {
   return "joinsTasks" in description;
 }
+
+/** Whether a node that returns late is so old that its edge would serve a protected site to everybody. */
+export function ignoresSiteRules(description: { readonly version?: string }): boolean {
+  return description.version === undefined && !("siteRules" in description);
+}
