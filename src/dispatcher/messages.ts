@@ -84,7 +84,7 @@ export function decodeLogLine(nodeId: string, line: Omit<LogLine, "nodeId">): Lo
   };
 }
 
-/** The JSON answer to a question, or undefined. Throws the error if the node sent one. */
+/** The JSON answer to a question. Throws the error if the node sent one. */
 export function decodeAnswer(answer: Omit<Answer, "id">): unknown {
   const { answerJson, error, errorCode } = answer;
   const isLimit = errorCode === "resource_exhausted";
@@ -93,5 +93,8 @@ export function decodeAnswer(answer: Omit<Answer, "id">): unknown {
   if (Buffer.byteLength(answerJson) > ANSWER_MAX_BYTES) {
     throw new SwarmError("resource_exhausted", "the node's response is too large");
   }
-  return jsonOf(answerJson);
+  const value = jsonOf(answerJson);
+  // Decoders read what is missing as "none", and a node that has no volumes loses their records.
+  if (value === undefined) throw new SwarmError("failed_precondition", "its answer is invalid");
+  return value;
 }

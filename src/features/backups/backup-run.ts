@@ -264,11 +264,10 @@ export class BackupRun {
     const before = commandsBefore(store.view, nodeId, names);
     if (typeof before === "string") throw failure(before);
     const { result } = await this.#runJob({ ...job, before }, id, signal);
-    if (result?.bytes.length !== volumes.length)
+    if (result?.atMs === undefined || result.bytes.length !== volumes.length)
       throw failure("the node has backed up other volumes");
     if (this.#isOutdated(id)) throw failure("a volume has moved during its backup");
     const { atMs } = result;
-    if (atMs === undefined) return result;
     const host = nodeId === this.#deps.nodeId ? undefined : hostOf(store.view, nodeId);
     return {
       ...result,

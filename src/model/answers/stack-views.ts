@@ -74,7 +74,6 @@ export interface StackStatus {
   readonly services: readonly ServiceProgress[];
   /** The jobs for which a deployment or rollback waits. */
   readonly runningJobs: readonly string[];
-  readonly stopsInOrder?: boolean;
   /**
    * The specs of the services, if requested. All images have their digests, even those that no registry
    * has.

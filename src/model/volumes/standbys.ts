@@ -229,8 +229,6 @@ export function whyNoStandbySupport(node: Node): string | null {
 /** Why the copy may differ from its source. Null if a comparison has shown that it does not. */
 export function whyUnreliable({ chain, omitted }: StandbyCopy): string | null {
   if (omitted !== undefined) return omitted;
-  if (chain === undefined)
-    return "its copy is from an older swarmd, and is verified when both hosts are upgraded";
-  if (chain.differs) return "its copy differs from the original";
-  return chain.verifiedAtMs === undefined ? "its copy has not been verified yet" : null;
+  if (chain?.differs) return "its copy differs from the original";
+  return chain?.verifiedAtMs === undefined ? "its copy has not been verified yet" : null;
 }

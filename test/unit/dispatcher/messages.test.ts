@@ -144,7 +144,8 @@ t.test("the size of a node's reports is limited", async t => {
     }
   };
   t.equal(Buffer.byteLength(refusal()), 4_095, "the text is cut between two characters");
-  t.equal(decodeAnswer({ answerJson: "{", error: "" }), undefined);
+  for (const answerJson of ["{", ""])
+    t.throws(() => decodeAnswer({ answerJson, error: "" }), /its answer is invalid/);
 });
 
 t.test("the time of a log line is always valid", async t => {

@@ -152,7 +152,6 @@ function statusOf(
     }),
     runningJobs: runningJobs(view, args.name),
     files: currentOf(releasesOf(view, args.name))?.files,
-    stopsInOrder: true,
     outdatedTasks: args.withSpecs
       ? services.flatMap(service => outdatedTasksOf(view, service))
       : [],
@@ -164,18 +163,11 @@ function statusOf(
 }
 
 function shownStatus(asked: Asked, status: StackStatus): StackStatus {
-  const {
-    release,
-    services,
-    runningJobs: jobs = [],
-    outdatedTasks = [],
-    stopsInOrder = false,
-  } = status;
+  const { release, services, runningJobs: jobs, outdatedTasks } = status;
   const shown = (specs: readonly NamedSpec[] = []): readonly NamedSpec[] =>
     specs.filter(spec => sees(asked, spec.Name)).map(spec => shownSpec(asked, spec));
   return {
     outdatedTasks,
-    stopsInOrder,
     files: status.files,
     release: release && shownRelease(asked, release),
     services: services
@@ -322,7 +314,7 @@ export const STACK_OPERATIONS = {
     access: {
       role: "view",
       on: ofStackData,
-      show: (asked, { volumes, restores, oldDumps = [], unsaved = [] }) => ({
+      show: (asked, { volumes, restores, oldDumps, unsaved }) => ({
         unsaved: unsaved
           .filter(({ service }) => sees(asked, service))
           .map(data => ({ ...data, reason: shownText(asked, data.reason) })),
