@@ -49,7 +49,7 @@ export function controlHandlers<Ops extends OperationTable>(
   };
 }
 
-/** COMPAT(0.1): such a manager sends no key, and serves only users of its socket. */
+/** A request without a key is from a user of the manager's socket. */
 function callerOf(
   { key, caller: nodeId }: Pick<CallRequest, "key" | "caller">,
   signal: AbortSignal,

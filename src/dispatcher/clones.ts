@@ -44,7 +44,7 @@ export function mayBeClone(node: Node | undefined, arrival: Arrival): boolean {
 function isOtherServer(node: Node, arrival: Arrival): boolean {
   const known = node.description?.machine;
   const { machine } = arrival.description;
-  // COMPAT(0.5): its nodes report no `machine`.
+  // Not every host can tell its hardware.
   return Boolean(known && machine) && known !== machine && !hasAddress(node, arrival);
 }
 

@@ -251,7 +251,7 @@ export class Dispatcher {
           return;
         }
         session.send(this.#heartbeat());
-        session.clockBehindMs = this.#behindMs(body.value.clockMs);
+        session.clockBehindMs = this.#deps.clock.nowMs() - body.value.clockMs;
         this.#renewals.tick(this.#deps.store.view);
         if (session.leaving) return;
         this.#endOnFailure(session, this.#presence.revive(nodeId));
@@ -290,11 +290,6 @@ export class Dispatcher {
     return { body: { $case: "heartbeat", value: { clockMs: this.#deps.clock.nowMs() } } };
   }
 
-  /** COMPAT(0.1): nodes of release 0.1 do not send their time. */
-  #behindMs(clockMs: number): number {
-    return clockMs === 0 ? 0 : this.#deps.clock.nowMs() - clockMs;
-  }
-
   /** Ends the session if `work` fails. The node reconnects and gets everything again. */
   #endOnFailure(session: NodeSession, work: Promise<void>): void {
     work.catch(unlessReadOnly).catch((error: unknown) => {
@@ -316,8 +311,7 @@ export class Dispatcher {
     // A clone is a host with a copy of the node's data directory. One sign of it is a rival: another
     // daemon process that has a session as this node.
     const connectedProcess = this.#sessions.get(nodeId)?.process ?? null;
-    // COMPAT(0.1): release 0.1 sends no process id.
-    const hasRival = connectedProcess !== null && process !== "" && connectedProcess !== process;
+    const hasRival = connectedProcess !== null && connectedProcess !== process;
     // `via` is the address of a manager that relays the session, which hides the node's own address.
     const ip = via ? null : canonicalIp(session.remoteIp);
     const arrival = { nodeId, description: decodeDescription(descriptionJson), ip, hasRival };

@@ -44,7 +44,7 @@ export async function nameLeases(
     }
     const question = (id: string) =>
       ({ kind: "container-names", addrs: leases.get(id)?.map(addrOf) ?? [] }) as const;
-    // If a node does not answer, or has an earlier release, its leases keep their stored names.
+    // If a node does not answer, its leases keep their stored names.
     const { answers } = await askAll(carrier, [...leases.keys()], question, signal);
     for (const [id, { containers }] of answers) {
       const changes = (leases.get(id) ?? []).flatMap(lease => {

@@ -148,7 +148,7 @@ class LiveView implements StateView {
  * store.
  */
 export class ReplicatedStore implements StateStore, StateMachine {
-  /** Refuses changes that a manager with an older release could not read. */
+  /** Refuses changes that must wait for the cluster's version. */
   readonly gate: VersionGate;
   readonly #clock: Clock;
   readonly #onSubmitted: (tookMs: number) => void;

@@ -47,7 +47,7 @@ export function rolloutOf(
   const wanted = tasks.filter(({ desired }) => isWanted(desired as DesiredState));
   const slots = Map.groupBy(wanted, ({ slot, nodeId }) => (slot > 0 ? `${slot}` : nodeId));
   // The tasks that the update has created.
-  const { startedAtMs, firstVersion = 0 } = update;
+  const { startedAtMs, firstVersion } = update;
   const isNew = (task: FeedTask): boolean =>
     task.createdAtMs >= startedAtMs && task.specVersion >= firstVersion;
   const newTasks = [...slots.values()].flatMap(slot => slot.find(isNew) ?? []);

@@ -13,7 +13,6 @@ import type {
 import { hostnameOf } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView, TableView } from "../../model/state/view.ts";
-import { specOfTask } from "../../model/state/view.ts";
 
 interface Kind<Row> {
   readonly noun: string;
@@ -109,17 +108,7 @@ export function findService(view: StateView, ref: string): Service {
     const byId = view.table("services").get(ref);
     if (byId === undefined || byId.pendingDelete) return service;
   }
-  return find(view, SERVICES, serviceOfContainer(view, ref) ?? ref);
-}
-
-/** COMPAT(0.7): `compose ps -q` printed the ids of services, so scripts pass its output for a service. */
-function serviceOfContainer(view: StateView, ref: string): string | undefined {
-  if (!/^[0-9a-f]{64}$/.test(ref)) return undefined;
-  const task = view
-    .table("tasks")
-    .unordered()
-    .find(({ status }) => status.containerId === ref);
-  return task && readService(specOfTask(view, task)?.spec).isCompose ? task.serviceId : undefined;
+  return find(view, SERVICES, ref);
 }
 
 export const findNode = (view: StateView, ref: string): Node => find(view, NODES, ref);

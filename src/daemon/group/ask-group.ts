@@ -50,10 +50,7 @@ export function groupHandlers(deps: {
   };
 }
 
-/**
- * The position of the last entry in a manager's log.
- * COMPAT(0.6): managers of that release do not report it, so both fields are 0.
- */
+/** The position of the last entry in a manager's log. */
 export interface LogEnd {
   readonly lastTerm: number;
   readonly lastIndex: number;

@@ -36,7 +36,7 @@ import { untilState } from "../../state/on-changes.ts";
 import type { StateStore } from "../../state/ports.ts";
 import { newMeshKey } from "../../tls/mesh-key.ts";
 import { MeshRotation } from "./mesh-rotation.ts";
-import { type ProbeNetwork, watchNetwork } from "./network-watch.ts";
+import { watchNetwork } from "./network-watch.ts";
 import { type OldSwarmDeps, watchOldSwarm } from "./old-swarm-watch.ts";
 import { logNotes } from "./plan-log.ts";
 import { RoleManager } from "./role-manager.ts";
@@ -55,8 +55,8 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   readonly cluster: BackupRunDeps["cluster"];
   readonly catalog: BackupRunDeps["catalog"] & SuccessionDeps["catalog"];
   readonly engine: OldSwarmDeps["engine"];
-  /** Absent in simulations, whose nodes have no tunnels. */
-  readonly probeNetwork?: ProbeNetwork;
+  /** Whether to probe the links between hosts. The nodes of simulations have no tunnels. */
+  readonly probesNetwork?: true;
   readonly clock: Clock;
   readonly ids: IdSource;
   readonly logger: Logger;
@@ -174,9 +174,8 @@ export class LeaderDuties {
     );
     // After a takeover, raises an alarm if the old Docker swarm still gets deployments.
     group.start("old swarm", inner => watchOldSwarm(this.#deps, inner));
-    const { probeNetwork } = this.#deps;
-    if (probeNetwork !== undefined) {
-      const watch = { store, clock, logger, carrier: dispatcher, doctor: probeNetwork };
+    if (this.#deps.probesNetwork) {
+      const watch = { store, clock, logger, carrier: dispatcher };
       group.start("network probes", inner => watchNetwork(watch, inner));
     }
     group.start("sites", inner => watchSites({ store, clock, logger, carrier: dispatcher }, inner));

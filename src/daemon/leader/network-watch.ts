@@ -21,9 +21,6 @@ const RECHECK_MS = 3_000;
  */
 const ROUNDS_UNTIL_BROKEN = 3;
 
-/** Runs `network doctor`, which records what it finds. */
-export type ProbeNetwork = (signal: AbortSignal) => Promise<unknown>;
-
 export interface NetworkWatchDeps extends DutyDeps {
   readonly carrier: QuestionCarrier;
 }

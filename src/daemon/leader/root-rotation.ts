@@ -1,5 +1,4 @@
 import { X509Certificate } from "node:crypto";
-import { sleep } from "../../base/clock.ts";
 import type { IdSource } from "../../base/ids.ts";
 import { type Cluster, heldCertificate, type Node } from "../../model/state/rows.ts";
 import { issuerPemOf, newJoinToken, type SigningRoot } from "../../pki/ca.ts";
@@ -56,12 +55,6 @@ function parse(pem: string): X509Certificate | null {
   }
 }
 
-/**
- * COMPAT(0.2): a node of that release may have missed the answer to its renewal because the last leader died.
- * This is its time to ask again. Nodes notice a leader that lost power within 10 s.
- */
-const ASK_AGAIN_MS = 15_000;
-
 export interface RootRotationDeps extends DutyDeps {
   readonly ids: IdSource;
 }
@@ -80,12 +73,7 @@ export class RootRotation {
     this.#audit = audit;
   }
 
-  async run(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#deps;
-    const [cluster] = store.view.table("cluster").all();
-    // Wait before completing a rotation that an earlier leader began. A node that missed the answer to its
-    // renewal still knows only the old root, and would be locked out.
-    if (cluster?.nextRoot) await sleep(clock, ASK_AGAIN_MS, signal);
+  run(signal: AbortSignal): Promise<void> {
     const duty: Duty = {
       tables: ["nodes", "cluster"],
       failure: "cannot complete the root rotation",

@@ -36,7 +36,7 @@ export function movedState(
  */
 function followListening(state: NodeState, setting: string, interfaces: Interfaces): NodeState {
   const { listening, listenAddr: present, advertiseAddr } = state;
-  // COMPAT(0.1): release 0.1 did not record where the address came from.
+  // STORED(0.1): that release did not record where the address came from.
   if (listening === undefined) return { ...state, listening: { setting, asked: true } };
   const hasSettingChanged = listening.setting !== setting;
   // An address that the user gave, or that the setting spells out, does not depend on the interfaces.

@@ -176,7 +176,7 @@ export class Manager {
         raft,
         cluster,
         catalog,
-        probeNetwork: signal => this.control.call("network.doctor", {}, signal),
+        probesNetwork: true,
         planners: () => newLeaderPlanners(newDueTimesReader()),
         stalls: new Stalls({ clock, logger, marker: this.#planFile }),
       },

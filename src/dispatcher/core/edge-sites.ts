@@ -46,10 +46,7 @@ export type Digest = (text: string) => string;
 
 const SALT_CHARS = 16;
 const NO_LOGINS: SiteLogins = { salt: "none", hashes: [] };
-/**
- * A route that answers 503, for a service that `compose down` has removed.
- * COMPAT(0.7): its nodes do not know `isDown`. They answer 503 because `users` admits nobody.
- */
+/** A route that answers 503, for a service that `compose down` has removed. Nobody may log in there. */
 const DOWN_ROUTE = { port: 0, protocol: "http", isDown: true, users: NO_LOGINS } as const;
 
 /**

@@ -12,6 +12,7 @@ import {
 } from "../../model/node/volume-work.ts";
 import { WITH_FILE_LIST } from "../../model/previous-release/requests.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
+import { isSupported, runsOlder } from "../../model/state/versions.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { VolumeMove } from "../../model/state/volume-rows.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -65,6 +66,10 @@ export class NodeJobs {
     signal: AbortSignal,
   ): Promise<AnswerTo<K>> {
     const { carrier, clock, view } = this.#deps;
+    const node = nodeOf(view, nodeId);
+    // A node of a distant release would ignore parts of a job, such as the name for data that it replaces.
+    if (node !== undefined && !isSupported(node))
+      throw new SwarmError("failed_precondition", runsOlder(`node ${hostnameOf(node)}`));
     const untilMs = clock.monoMs() + RECONNECT_WAIT_MS;
     for (;;) {
       try {

@@ -92,7 +92,7 @@ export function inputsToRecord(
 
 /**
  * The variables without which a deployed value would become empty or shorter. This is for stack files, whose
- * releases record no variables. COMPAT(0.5): its releases of compose projects have no record either.
+ * releases record no variables. STORED(0.5): its releases of compose projects have no record either.
  */
 export function emptied(
   inputs: Pick<Inputs, "missing" | "unset">,

@@ -13,8 +13,8 @@ export interface ImageVolumes {
 }
 
 /**
- * The suffix that marks the paths of a tool. COMPAT(0.6): that release reads each line of the label as
- * a path. With this suffix it is still the same directory, but no longer looks like a database.
+ * The suffix that marks the paths of a tool. With it, a path is
+ * still the same directory, but no longer looks like a database.
  */
 const TOOL_SUFFIX = "/.";
 
@@ -33,7 +33,7 @@ export function imageVolumesOf(labels: Labels): ImageVolumes {
 
 /**
  * Whether the service may have data in anonymous volumes, which its next container does not get.
- * COMPAT(0.6): with `pull_policy: never`, that release did not read the image's VOLUME instructions.
+ * STORED(0.6): with `pull_policy: never`, that release did not read the image's VOLUME instructions.
  */
 export function mayHaveUnkeptVolumes(spec: ServiceSpec | undefined): boolean {
   const { isCompose, mode, data, image, labels } = readService(spec);
@@ -44,7 +44,7 @@ export function mayHaveUnkeptVolumes(spec: ServiceSpec | undefined): boolean {
 }
 
 /**
- * COMPAT(0.6): in a rollback to a spec with `mayHaveUnkeptVolumes`, keeps the volumes that hold its
+ * STORED(0.6): in a rollback to a spec with `mayHaveUnkeptVolumes`, keeps the volumes that hold its
  * data now. Also keeps the update order, so that two containers do not open that data.
  */
 export function withKeptImageVolumes<S extends ServiceSpec>(earlier: S, present: ServiceSpec): S {

@@ -25,8 +25,8 @@ export function keepsContainers(spec: ServiceSpec | undefined): boolean {
 /**
  * `compose restart` must keep the containers, and a forced update must replace them, but both can only
  * raise the spec's counter `ForceUpdate`. So a restart raises it by this step, and a forced update by 1. If
- * the counters of two specs differ by a multiple of this step, only restarts lie between them. Clients and
- * earlier managers see an ordinary update in both cases.
+ * the counters of two specs differ by a multiple of this step, only restarts lie between them. Clients
+ * see an ordinary update in both cases.
  */
 const RESTART_STEP = 1_000_000;
 

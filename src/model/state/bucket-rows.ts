@@ -28,7 +28,7 @@ export interface Bucket extends RowMeta, BucketAccess {
   readonly isPaused: boolean;
   /**
    * Identifies this cluster in its backups: the time when it was created or restored. So a restored
-   * cluster can tell its own backups from those of the original. COMPAT(0.3): if absent, `createdAtMs`
+   * cluster can tell its own backups from those of the original. STORED(0.3): if absent, `createdAtMs`
    * counts.
    */
   readonly writer?: number;
@@ -84,7 +84,7 @@ export interface Backup extends RowMeta {
     readonly bytes: number;
     readonly pauseMs: number;
     readonly generation: number;
-    /** The order number in the backup's receipt. COMPAT(0.3): its backups have none. */
+    /** The order number in the backup's receipt. STORED(0.3): its backups have none. */
     readonly order?: number;
   } | null;
   /** The last attempt, if it has failed. `count` is the number of failures in a row. */

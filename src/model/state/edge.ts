@@ -24,7 +24,7 @@ export const EDGE_NETWORK = "127.128.0.0/9";
 export const EDGE_PORT_MIN = 61_000;
 export const EDGE_PORT_MAX = PORT_MAX;
 
-/** COMPAT(0.2): proxies and leaders of release 0.2 use this address for all services. */
+/** STORED(0.2): a proxy that was started by that release, and still runs, uses this address for all services. */
 export const SHARED_EDGE_ADDRESS = "127.83.87.1";
 
 /**
@@ -48,7 +48,7 @@ export function destinationOf({ address = SHARED_EDGE_ADDRESS, port }: SiteRoute
 
 /** Requests below a path of a site go to a port of this host. */
 export interface SiteRoute {
-  /** The name of its service, for the history. COMPAT(0.5): such a leader sends none. */
+  /** The name of its service, for the history. */
   readonly owner?: string;
   /** Empty for the whole site, or a path such as `/api`. */
   readonly path: string;

@@ -63,10 +63,7 @@ export interface OverlayHost {
   readonly index: number;
   /** IP address for tunnels to this host. */
   readonly addr: string;
-  /**
-   * Other addresses from which the host's tunnels may come. COMPAT(0.2): absent if they are unknown,
-   * because the leader is of release 0.2, or the host is and has a translated address.
-   */
+  /** Other addresses from which the host's tunnels may come. Absent if they are unknown. */
   readonly sources?: readonly string[];
   /**
    * Set if the host loses packets or its disk fails. Its tasks then get new connections only if their
@@ -148,11 +145,11 @@ export interface OverlayService {
   /** Empty if the service is being removed. */
   readonly name: string;
   readonly aliases: readonly string[];
-  /** Absent if it is in no stack. COMPAT(0.2): leaders of release 0.2 never send it. */
+  /** Absent if it is in no stack. */
   readonly stack?: string;
   /**
    * The name and aliases of a service that is being removed. They resolve to its last tasks, unless
-   * another service has taken them. They have a separate field, or older nodes would share them between
+   * another service has taken them. They have a separate field, or nodes would share them between
    * both services.
    */
   readonly formerNames?: readonly string[];
@@ -179,7 +176,7 @@ export interface OverlayEndpoint {
   readonly serviceId: string;
   /** The container's name. */
   readonly name: string;
-  /** The name and aliases of a standalone container. They have a separate field, which older nodes ignore. */
+  /** The name and aliases of a standalone container. */
   readonly aliases?: readonly string[];
   /** The host name in the service's spec. Absent if it has none. */
   readonly hostname?: string;

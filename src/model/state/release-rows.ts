@@ -44,7 +44,7 @@ export interface Release extends RowMeta {
   readonly containerNames?: Readonly<Record<string, string>>;
   /** The git commit of its files, as the client said: `3f2a9c1` or `3f2a9c1-dirty`. */
   readonly commit?: string;
-  /** The files of the compose project. A release without its own inherits them. COMPAT(0.8): absent. */
+  /** The files of the compose project. A release without its own inherits them. STORED(0.8): absent. */
   readonly files?: ReleaseFiles;
   /** The networks that are not internal, although the files say so. Absent if that is not known. */
   readonly openNetworks?: readonly string[];
@@ -72,7 +72,7 @@ export interface Release extends RowMeta {
    */
   readonly keptFrom?: number;
   readonly failure?: ReleaseFailure;
-  /** Set when the release fails, if its automatic rollback needs images or networks. COMPAT(0.7): ignored. */
+  /** Set when the release fails, if its automatic rollback needs images or networks. */
   readonly wayBack?: WayBack;
   readonly sites?: ReleaseSites;
   /** The requests to its sites while it was the current one, and the errors among them. */
@@ -82,13 +82,13 @@ export interface Release extends RowMeta {
   readonly dataBefore?: DataBefore;
   /** The fingerprint of its code. Read it with `releaseCode`. */
   readonly code?: string;
-  /** The history of the data with which it began. COMPAT(0.5): absent. */
+  /** The history of the data with which it began. STORED(0.5): absent. */
   readonly began?: DataHistory;
   /** The commands of `compose run` with new code, while this was the newest release. */
   readonly runs?: readonly RunOfNewCode[];
   /** Set if the release only restarts what worked until a `compose down`, with unchanged data. */
   readonly isRepetition?: true;
-  /** Set for the origin `compose down`. COMPAT(0.7): its leader forgets the releases of such a project. */
+  /** Set for the origin `compose down`. */
   readonly down?: Down;
 }
 
@@ -135,7 +135,7 @@ export interface DataBefore {
   /** Whether all volumes were copied at the same instant. */
   readonly isOneMoment: boolean;
   readonly volumes: readonly (BackedUpVolume | ReplacedVolume)[];
-  /** COMPAT(0.5): absent. */
+  /** STORED(0.5): absent. */
   readonly history?: DataHistory;
 }
 

@@ -88,10 +88,7 @@ export interface NodeDescription extends StrayContainers {
   readonly edge?: string;
   /** HOST:PORT of the TLS API for users, while this node is a manager. Absent: there is none. */
   readonly apiAddr?: string;
-  /**
-   * HOST:PORT where the node listens for other nodes. COMPAT(0.2): its nodes report neither this nor
-   * `httpAddr`.
-   */
+  /** HOST:PORT where the node listens for other nodes. */
   readonly listenAddr?: string;
   /** The certificate that the node has on its disk. Read it with `heldCertificate`. */
   readonly certificatePem?: string;
@@ -148,7 +145,7 @@ export interface OverlayCapability {
   readonly addr: string;
   /** Set if the host is behind NAT, so that `addr` is not on one of its own devices. */
   readonly translated?: true;
-  /** With `translated`: the host's own addresses. COMPAT(0.2): nodes of release 0.2 do not report them. */
+  /** With `translated`: the host's own addresses. */
   readonly ownAddrs?: readonly string[];
   /** WireGuard public key in base64. If empty, the node cannot use encrypted networks. */
   readonly publicKey: string;
@@ -238,8 +235,7 @@ export interface Member extends RowMeta {
 
 /**
  * The certificate that the node has on its disk. The state may have a newer one: it is stored before
- * the node gets it, and the node may crash in between. COMPAT(0.2): nodes of release 0.2 do not report
- * it.
+ * the node gets it, and the node may crash in between.
  */
 export function heldCertificate({ description, certificatePem }: Node): string {
   return description?.certificatePem ?? certificatePem;
@@ -590,9 +586,9 @@ export interface Task extends RowMeta {
    * number of the project's release then. The old container is kept for its files until the next release.
    */
   readonly replacedInRelease?: number;
-  /** A rollback of a project has made the task. COMPAT(0.6): its nodes ignore it. */
+  /** A rollback of a project has made the task. */
   readonly isRollback?: true;
-  /** The task must end, and does not get the rest of its grace period. COMPAT(0.5): its nodes ignore it. */
+  /** The task must end, and does not get the rest of its grace period. */
   readonly isGraceOver?: true;
   /** Overrides the grace period of the task's spec. Null or absent: no override. */
   readonly grace?: Grace | null;
@@ -614,7 +610,7 @@ export interface Task extends RowMeta {
   readonly knownVolumes?: readonly string[];
   /** Names of kept volumes on this node. The task is rejected if one is missing. Absent: none. */
   readonly requiredVolumes?: readonly string[];
-  /** What may fill its new volumes before it starts. COMPAT(0.6): its nodes ignore it. */
+  /** What may fill its new volumes before it starts. */
   readonly volumeSources?: readonly VolumeSource[];
   /** The volumes that fail over together with the task's own, sorted. Absent: they have no standby. */
   readonly standbyVolumes?: readonly string[];

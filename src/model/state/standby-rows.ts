@@ -32,7 +32,7 @@ export interface StandbyCopy {
   readonly round: string;
   /** The snapshot has everything that was written before this time, by the leader's clock. */
   readonly atMs: number;
-  /** COMPAT(0.4): absent if the leader or one of the nodes is of that release. */
+  /** STORED(0.4): the copies of that release have none. */
   readonly chain?: CopyChain;
   /** What the snapshot leaves out of the volumes. */
   readonly omitted?: string;

@@ -172,7 +172,7 @@ export interface VolumeMove extends RowMeta {
   readonly flushedAtMs?: number;
   /**
    * Set before the target gets the order to install. For each name: the volume in which its present data is
-   * set aside, or an empty string. COMPAT(0.4): such a leader does not set it.
+   * set aside, or an empty string. STORED(0.4): absent in its moves.
    */
   readonly asideNames?: readonly string[];
   /** Set if the import must not replace data, because tasks were running when it was requested. */

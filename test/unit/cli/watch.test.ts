@@ -98,7 +98,7 @@ function picture(): Picture {
   const err = "no suitable node (2 GiB memory asked)";
   const waiting = task("t2", { slot: 2, nodeId: "", state: "pending", err });
   one.apply({ kind: "put", type: "task", object: waiting });
-  one.apply({ kind: "ready", index: 7 });
+  one.apply({ kind: "ready", index: 7, cluster: "" });
   const managers = [{ nodeId: "m1", reachable: true }];
   one.apply({ kind: "status", atMs: NOW, leader: "m1", managers });
   return one;
@@ -260,10 +260,10 @@ t.test("a reader whose connection breaks misses nothing", async t => {
   };
   const answers = [
     // The connection breaks within commit 8, whose second task is t2.
-    [{ kind: "reset", index: 7 }, { kind: "ready", index: 7 }, put("t1", 8)],
+    [{ kind: "reset", index: 7 }, { kind: "ready", index: 7, cluster: "" }, put("t1", 8)],
     // The connection breaks within a new snapshot.
     [
-      { kind: "resumed", index: 7 },
+      { kind: "resumed", index: 7, cluster: "" },
       put("t1", 8),
       put("t2", 8),
       { kind: "reset", index: 9 },
@@ -300,7 +300,7 @@ t.test("events go on when the manager has restarted, and end when it was demoted
   });
   const ready = [
     { kind: "reset", index: 7 },
-    { kind: "ready", index: 7 },
+    { kind: "ready", index: 7, cluster: "" },
   ];
   const starting = "Manager is being prepared";
   const answers = [[...ready, put("t1")], starting, [...ready, put("t2")], "Worker nodes can't"];
@@ -339,7 +339,7 @@ t.test("events --since begins with the past", async t => {
     { kind: "reset", index: 7 },
     { kind: "put", type: "service", object: service("web") },
     ...[one("t1", failed), one("old", { createdAtMs: 1_000, sinceMs: 2_000 })],
-    { kind: "ready", index: 7 },
+    { kind: "ready", index: 7, cluster: "" },
     { ...one("t3", { slot: 3 }), index: 8, atMs: 40_000 },
   ];
   const past = {
@@ -446,7 +446,7 @@ t.test("top acts, and ends at once", async t => {
   const state = [
     { kind: "reset", index: 7 },
     { kind: "put", type: "service", object: service("web") },
-    { kind: "ready", index: 7 },
+    { kind: "ready", index: 7, cluster: "" },
   ];
   const sent: unknown[] = [];
   const server = createServer(async (request, response) => {

@@ -58,7 +58,7 @@ t.test("events of the cluster say who requested a change", async t => {
   const store = new MemoryStore();
   const log = new SwarmEventLog(store);
   const picture = new Picture();
-  picture.apply({ kind: "ready", index: 0 });
+  picture.apply({ kind: "ready", index: 0, cluster: "" });
   const told: string[] = [];
   store.onCommit(commit => {
     const { index, nowMs: atMs, by } = commit;

@@ -226,28 +226,3 @@ t.test(
     t.same(waitsFor(), ["n00"]);
   },
 );
-
-t.test("a new leader gives nodes time to ask again before it ends a rotation", async t => {
-  const ca = await TestCa.create();
-  const next = await nextRoot(ca.root, null, deps);
-  const { certPem } = await issue(next, ca.clusterId, next.crossSignedPem);
-  const clock = new VirtualClock(realClock.nowMs());
-  const store = new MemoryStore(clock);
-  const row = aCluster({ rootCa: ca.root, nextRoot: next, rootRotationInProgress: true });
-  store.put({ op: "create", table: "cluster", row });
-  store.put({ op: "create", table: "nodes", row: aNode({ id: "n", certificatePem: certPem }) });
-  const ids = new RngIdSource(new SeededRng(1));
-  const stop = new AbortController();
-  const rotation = new RootRotation(
-    { store, clock, ids, logger: silentLogger },
-    new CertificateAudit(),
-  );
-  const running = rotation.run(stop.signal).catch(() => undefined);
-  const isOver = (): boolean => [...store.view.table("cluster").all()][0]?.nextRoot === null;
-  t.equal(clock.nextAtMs(), 15_000, "the answer of the last leader may be lost");
-  t.notOk(isOver());
-  clock.advance(15_000);
-  await eventually(isOver, { what: "the end of the rotation" });
-  stop.abort();
-  await running;
-});

@@ -53,7 +53,7 @@ function picture(tasks: readonly Parameters<typeof aTask>[0][]): Picture {
     const row = { ...aTask({ serviceId: "s", ...task }), ...META } as Task;
     made.apply({ kind: "put", type: "task", object: feedTask(row) });
   }
-  made.apply({ kind: "ready", index: 1 });
+  made.apply({ kind: "ready", index: 1, cluster: "" });
   const managers = [{ nodeId: "m1", reachable: true }];
   made.apply({ kind: "status", atMs: 0, leader: "m1", managers });
   return made;

@@ -11,7 +11,7 @@ import type { Ref } from "../../views.ts";
 const IMAGES_TIMEOUT_MS = 60_000;
 
 export const HAND_OVER_OPERATIONS = {
-  /** Reports how far the node's tasks are replaced before its reboot. An older leader refuses it. */
+  /** Reports how far the node's tasks are replaced before its reboot. */
   "node.handOver": operation({
     kind: "leader",
     access: VIEWERS,

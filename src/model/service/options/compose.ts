@@ -24,7 +24,7 @@ export const PULLED_LABEL = "swarmd.compose.pulled";
 
 /**
  * Validates the mounts that get files of the project, such as `./conf`. Their service needs the compose
- * label, because only that keeps its tasks away from older nodes, which cannot provide these files.
+ * label, because only such services get these files.
  */
 function checkProjectFiles({ labels, mounts }: CheckedService): void {
   for (const mount of mounts.filter(other => filesOf(other) !== null)) {

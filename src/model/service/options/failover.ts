@@ -23,5 +23,4 @@ export const FAILOVER: ServiceOption<number> = {
   ],
   read: ({ [FAILOVER_LABEL]: text = "" }) =>
     text === "never" ? Number.POSITIVE_INFINITY : (parseDurationMs(text) ?? 0),
-  // A leader of an earlier release would not wait.
 };

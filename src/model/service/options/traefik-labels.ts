@@ -29,7 +29,7 @@ export interface TraefikRoute extends HostRoute {
 
 /**
  * The entry of the cluster's `foreignLabels` that enables Traefik's allow-lists and redirects.
- * COMPAT(0.2): release 0.2 served no service with such rules, and an upgrade must not change that.
+ * STORED(0.2): release 0.2 served no service with such rules, and an upgrade must not change that.
  */
 export const TRAEFIK_RULES = "traefik-rules";
 

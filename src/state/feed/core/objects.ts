@@ -50,7 +50,7 @@ export interface FeedService {
   readonly id: string;
   readonly name: string;
   readonly stack: string;
-  /** Present if `swarmd compose` has deployed it. COMPAT(0.3): always absent. */
+  /** Present if `swarmd compose` has deployed it. */
   readonly isCompose?: true;
   /** For a companion (a sidecar): the name of the main service beside which it runs. */
   readonly main?: string;
@@ -88,8 +88,8 @@ export interface FeedUpdate {
   readonly message: string;
   readonly startedAtMs: number;
   readonly completedAtMs: number;
-  /** The update creates tasks of this spec version and later ones. COMPAT(0.2): absent there. */
-  readonly firstVersion?: number;
+  /** The update creates tasks of this spec version and later ones. */
+  readonly firstVersion: number;
 }
 
 export interface FeedTask {

@@ -24,8 +24,7 @@ export type FeedLine =
   | {
       readonly kind: "ready" | "resumed";
       readonly index: number;
-      /** COMPAT(0.1): managers of release 0.1 do not send it. */
-      readonly cluster?: string;
+      readonly cluster: string;
     }
   | {
       readonly kind: "status";
@@ -97,7 +96,7 @@ export class Picture {
         this.isWhole = true;
         this.index = line.index;
         this.since = line.index;
-        this.#cluster = line.cluster ?? "";
+        this.#cluster = line.cluster;
         return null;
       case "status":
         this.leader = line.leader;
