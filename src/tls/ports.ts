@@ -9,7 +9,7 @@ export interface NewNode extends RecordedCertificate {
   readonly availability: Availability;
   /** host:port that the node wants to be reached at; may be empty. */
   readonly advertiseAddr: string;
-  /** The node's address for tunnels. COMPAT(0.8): absent from that release, which knows no trial. */
+  /** The node's address for tunnels. A node that sends none joins without a trial. */
   readonly dataPathAddr?: string | undefined;
   /** The IP address from which the request came. */
   readonly remoteIp: string;

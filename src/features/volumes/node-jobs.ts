@@ -66,13 +66,13 @@ export class NodeJobs {
     signal: AbortSignal,
   ): Promise<AnswerTo<K>> {
     const { carrier, clock, view } = this.#deps;
-    const node = nodeOf(view, nodeId);
-    // A node of a distant release would ignore parts of a job, such as the name for data that it replaces.
-    if (node !== undefined && !isSupported(node))
-      throw new SwarmError("failed_precondition", runsOlder(`node ${hostnameOf(node)}`));
     const untilMs = clock.monoMs() + RECONNECT_WAIT_MS;
     for (;;) {
       try {
+        // A node of a distant release would ignore parts of a job, such as the name for data that it
+        // replaces. It counts as reconnecting, because it may have just been upgraded.
+        if (!isSupported(nodeOf(view, nodeId) ?? { description: null }))
+          throw new SwarmError("unavailable", runsOlder("it"));
         return await askNode(carrier, nodeId, question, signal);
       } catch (error) {
         signal.throwIfAborted();

@@ -57,7 +57,7 @@ export function patchOf<T extends TableName>(
 export interface Transaction {
   readonly nowMs: number;
   readonly changes: readonly Change[];
-  /** What a manager must know to apply the changes, such as `swarmd 0.9`. Absent: nothing. */
+  /** What a manager must know to apply the changes (requirements.ts). Absent: nothing. */
   readonly features?: readonly string[];
   /**
    * Who requested the changes, as users read it: the name of a person, or `a user of host-1's

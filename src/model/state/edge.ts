@@ -24,7 +24,7 @@ export const EDGE_NETWORK = "127.128.0.0/9";
 export const EDGE_PORT_MIN = 61_000;
 export const EDGE_PORT_MAX = PORT_MAX;
 
-/** STORED(0.2): a proxy that was started by that release, and still runs, uses this address for all services. */
+/** STORED(0.2): a proxy that still runs since that release uses this address for all services. */
 export const SHARED_EDGE_ADDRESS = "127.83.87.1";
 
 /**

@@ -48,7 +48,7 @@ export function rolledBackText(reason: string): string {
 
 /** Whether the failure action of an update has started this rollback. */
 export function isAutomaticRollback({ isAutomatic, message }: UpdateStatus): boolean {
-  // COMPAT(0.6): its leader has stored only the text.
+  // STORED(0.6): its leader has stored only the text.
   return isAutomatic ?? message.replace(/^rollback completed; /, "").startsWith(ROLLED_BACK);
 }
 

@@ -361,7 +361,7 @@ t.test("the leader knows the slowest clock of its nodes", async t => {
     await eventually(() => peer.kinds().includes("welcome"), { what: "the welcome" });
   }
   const nowMs = world.clock.nowMs();
-  one.beat();
+  one.beat(nowMs);
   two.beat(nowMs + 5_000);
   t.equal(world.dispatcher.slowestClockMs(), nowMs, "the leader's own clock is the slowest one");
   one.beat(nowMs - 7_000_000);

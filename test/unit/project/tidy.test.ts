@@ -3,6 +3,12 @@ import { readdirSync, readFileSync } from "node:fs";
 import t from "tap";
 import * as ts from "typescript/ast";
 import { API } from "typescript/sync";
+import {
+  compareVersions,
+  minorOf,
+  OWN_VERSION,
+  PREVIOUS_VERSION,
+} from "../../../src/model/state/versions.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { exactly } from "../../support/exactly.ts";
 import { RELEASES } from "../../support/releases.ts";
@@ -243,24 +249,47 @@ t.test("the picture in docs/architecture.md has every folder of src, and no othe
   t.strictSame(named.sort(), [...readdirSync("src"), ...readdirSync("src/features")].sort());
 });
 
-t.test("code for earlier releases names the release that it serves", async t => {
+const PREVIOUS_RELEASE = "src/model/previous-release/";
+
+/** Returns what is wrong with the mark in this line. */
+function markFault(path: string, line: string): string | null {
+  const [, mark, release = ""] = /\b(COMPAT|STORED)\b(?:\((\d+\.\d+)\): \S)?/.exec(line) ?? [];
+  if (mark === undefined) return null;
+  const version = minorOf(release);
+  if (version === null) return `write ${mark}(RELEASE): REASON`;
+  if (mark === "STORED")
+    return compareVersions(version, OWN_VERSION) < 0 ? null : "that is not an earlier release";
+  if (version !== PREVIOUS_VERSION)
+    return `only daemons of ${PREVIOUS_VERSION} are served: delete it`;
+  return path.startsWith(PREVIOUS_RELEASE) ? null : `move it to ${PREVIOUS_RELEASE}`;
+}
+
+t.test("code for older programs is in one folder, and serves only the last release", async t => {
+  const faults = product.flatMap(({ path, text }) =>
+    text.split("\n").flatMap((line, i) => {
+      const fault = markFault(path, line);
+      return fault === null ? [] : [`${path}:${i + 1}: ${fault}`];
+    }),
+  );
+  t.strictSame(faults, []);
+  t.equal(minorOf(RELEASES.at(-1)?.name ?? ""), PREVIOUS_VERSION);
+  t.match(markFault("src/a.ts", `// COMPAT(${PREVIOUS_VERSION}): why`), /^move it/);
+  t.match(markFault(`${PREVIOUS_RELEASE}a.ts`, "// COMPAT(0.7): why"), /delete it$/);
+});
+
+t.test("a comment that names an earlier release marks a reader of stored data", async t => {
   const faults: string[] = [];
-  for (const { path, text } of product.filter(file => !file.path.startsWith("src/migrations/"))) {
+  const isExempt = (path: string): boolean =>
+    path.startsWith("src/migrations/") || path.startsWith(PREVIOUS_RELEASE);
+  for (const { path, text } of product.filter(file => !isExempt(file.path))) {
     const lines = text.split("\n");
     lines.forEach((line, i) => {
-      const [, release] = /\bCOMPAT\((\d+\.\d+)\): \S/.exec(line) ?? [];
-      const place = `${path}:${i + 1}: ${line.trim()}`;
-      if (release !== undefined) {
-        t.comment(place);
-        const isReleased = RELEASES.some(({ name }) => name.startsWith(`${release}.`));
-        if (!isReleased) faults.push(`${place}: ${release} is not an earlier release`);
-      } else if (/\bCOMPAT\b/.test(line)) faults.push(`${place}: write COMPAT(RELEASE): REASON`);
-      const mentions = /\b(release|swarmd) 0\.\d/i.test(line);
       const comment = lines.slice(Math.max(0, i - 2), i + 1).join();
-      if (mentions && !comment.includes("COMPAT(")) faults.push(`${place}: mark it with COMPAT`);
+      if (/\b(release|swarmd) 0\.\d/i.test(line) && !comment.includes("STORED("))
+        faults.push(`${path}:${i + 1}: ${line.trim()}`);
     });
   }
-  t.same(faults, []);
+  t.strictSame(faults, []);
 });
 
 t.test("comments name only files that exist", async t => {

@@ -28,7 +28,7 @@ interface LabelFamily {
 
 /** Values of an option that the previous release would ignore or misread. */
 export interface Novelty<T> {
-  /** A plural, which begins the message "… need swarmd 0.9". */
+  /** A plural, which begins the message "… need swarmd VERSION". */
   readonly name: string;
   /** The release that brought them. */
   readonly version: MinorVersion;

@@ -15,6 +15,7 @@ import { isUnderWay } from "../../../../src/model/volumes/moves.ts";
 import { slotVolumeId } from "../../../../src/model/volumes/slot-volumes.ts";
 import { untilState } from "../../../../src/state/on-changes.ts";
 import { DataCluster } from "../../../support/data-cluster.ts";
+import { setVersion } from "../../../support/memory-store.ts";
 import { advanceUntil, elapse, settle } from "../../../support/virtual-run.ts";
 
 const LEADER = "n5";
@@ -91,6 +92,15 @@ for (const [dead, relay] of [
     t.ok(sim.clock.monoMs() - startMs < 1_000, "the stopped tasks do not wait for them");
   });
 }
+
+t.test("a node of a distant release is asked nothing, and the move says why", async t => {
+  const { sim, move, finish } = aStoppedMove(t);
+  setVersion(sim.store, "0.7.0", "n2");
+  const asked = new Set<string>();
+  await finish(nodeId => void asked.add(nodeId));
+  t.notOk(asked.has("n2"));
+  t.match(move(), { phase: "failed", message: /n2.* runs an older swarmd/ });
+});
 
 t.test("the last copies are repeated together if the source saw a container", async t => {
   const { move, finish } = aStoppedMove(t, ["data", "wal"]);
