@@ -14,6 +14,7 @@ import { routeKey } from "../../../model/service/options/host-names.ts";
 import { TRAFFIC_MINUTES } from "../../../model/sites/thresholds.ts";
 import { isFailing } from "../../../model/sites/visitor-errors.ts";
 import type { Service } from "../../../model/state/rows.ts";
+import { isSupported } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 
 /** Collects the recent traffic of sites from all proxies, for `swarmd edge ls` and to judge releases. */
@@ -70,7 +71,7 @@ export async function askLatestTraffic(
 
 function countingHosts(view: StateView): readonly string[] {
   return nodesOnEdge(view)
-    .filter(({ status }) => status.state === "ready")
+    .filter(node => node.status.state === "ready" && isSupported(node))
     .map(({ id }) => id);
 }
 

@@ -43,7 +43,7 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
   };
   store.put({ op: "create", table: "bucket", row });
   const jobs = new Map<string, LocalJob & { readonly nodeId: string }>();
-  const node = { error: "", faulty: /./, isSlow: false, states: 0 };
+  const node = { error: "", isDisturbed: false, faulty: /./, isSlow: false, states: 0 };
   const ask = async (nodeId: string, question: NodeQuestion): Promise<object> => {
     if (question.kind !== "volume-job" || question.start === undefined)
       throw new Error(question.kind);
@@ -56,7 +56,9 @@ function world(t: Test, form: DataForm = {}, labels: Record<string, string> = {}
     }
     const result = { pauseMs: 7, bytes: job.volumes.map(() => 100), atMs: clock.nowMs() };
     const error = node.faulty.test(nodeId) ? node.error : "";
-    return error === "" ? { state: "done", result } : { state: "failed", error };
+    return error === ""
+      ? { state: "done", result }
+      : { state: "failed", error, isDisturbed: node.isDisturbed };
   };
   const cluster = {
     backUp: async () => ({ atMs: clock.nowMs(), bytes: ++node.states, fault: null }),
@@ -211,6 +213,7 @@ t.test(
   async t => {
     const { lead, pass, done, status, node } = world(t);
     node.error = "container 2k0awm used volume data during the copy";
+    node.isDisturbed = true;
     lead();
     await pass(3);
     t.same([done("backup").length, status()?.problem], [2, ""]);

@@ -213,7 +213,7 @@ t.test("the traffic of all hosts is added up, and mostly errors are a problem", 
   rig.serve("shop", NAMED);
   const problem = async (requests: number, errors: number) => {
     const ask = async (id: string) => {
-      if (id === "silent") throw new Error("no answer");
+      if (!["new", "second", "old"].includes(id)) throw new Error("no answer");
       return { sites: [{ site: HOST, requests, errors }] };
     };
     const traffic = await askTraffic(rig.store.view, { ask }, never);
