@@ -141,7 +141,7 @@ export async function confirmAndRestoreAll(
 /** Gives a restored cluster its volumes. One that fails does not stop the others. It can be repeated. */
 export async function restoreAll(context: CliContext): Promise<void> {
   const client = context.client();
-  const { lost, directories = [], unmet } = await client.own("POST /swarmd/v1/bucket/recover");
+  const { lost, directories, unmet } = await client.own("POST /swarmd/v1/bucket/recover");
   const open = unmet.map(({ service, constraints }) => {
     return `no node meets the constraints of ${service}: ${constraints.join(", ")}`;
   });

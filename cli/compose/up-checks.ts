@@ -34,7 +34,7 @@ export async function importAdvice(
   context: CliContext,
   { directory }: Project,
   { localData }: Translation,
-  { volumes, host: requiredHost, directories = [] }: DeployOutcome,
+  { volumes, host: requiredHost, directories }: DeployOutcome,
 ): Promise<readonly string[]> {
   const unimported = localData.filter(
     ({ volume }) => volumes[volume] === "" && !directories.some(other => other.volume === volume),

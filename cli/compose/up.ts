@@ -282,7 +282,7 @@ async function askLeader(
 async function sendAhead(context: CliContext, plan: Plan, flags: UpFlags): Promise<void> {
   context.waitsFor?.(SENDING);
   await fetchImages(context, (await plan.send()).request.Services ?? [], flags);
-  await copyDirectories(context, plan.outcome.directories ?? [], { ...flags, isLast: false });
+  await copyDirectories(context, plan.outcome.directories, { ...flags, isLast: false });
   const done = "The managers have the images and files. To start the services: swarmd compose up";
   context.out(`${[...plan.imports, done].join("\n")}\n`);
 }
@@ -291,7 +291,7 @@ async function sendAhead(context: CliContext, plan: Plan, flags: UpFlags): Promi
 async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<StackRequest> {
   context.waitsFor?.(SENDING);
   const { project, deployed, outcome } = plan;
-  const { directories = [] } = outcome;
+  const { directories } = outcome;
   await stopWriters(context, { stack: project.name, deployed }, directories, flags);
   await copyDirectories(context, directories, { ...flags, isLast: true });
   // What a volume holds decides how it is mounted.

@@ -99,7 +99,7 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
     .map(({ shown }) => `${shown} does not exist, so it is an empty directory`);
   // Their lines describe an empty volume.
   const copied = notes.paths.filter(({ volume }) =>
-    outcome.directories?.some(directory => directory.volume === volume),
+    outcome.directories.some(directory => directory.volume === volume),
   );
   return [
     [
@@ -192,7 +192,7 @@ function moveInLines(
 /** Only a new container gets the name and the restart policy of the file back. */
 function retiredLines(
   stack: string,
-  { retired = [], directories = [] }: DeployOutcome,
+  { retired = [], directories }: DeployOutcome,
 ): readonly string[] {
   if (retired.length === 0) return [];
   const places = retired.map(
@@ -222,7 +222,7 @@ function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): r
   const volumes = Object.entries(outcome.volumes).map(([volume, host]) => {
     const path = notes.paths.find(note => note.volume === volume);
     const named = path === undefined ? volume : `${path.shown} is volume ${volume}`;
-    const old = outcome.directories?.find(directory => directory.volume === volume);
+    const old = outcome.directories.find(directory => directory.volume === volume);
     if (old !== undefined) return `${named}: gets ${old.path} of ${old.host}`;
     const isUnsent =
       localData.some(data => data.volume === volume) ||
@@ -240,7 +240,7 @@ function dataLines({ notes, localData }: Translation, outcome: DeployOutcome): r
 function keptPathLines({ project, translation, outcome, reset }: PlanFacts): readonly string[] {
   const { name: stack } = project;
   const paths = translation.notes.paths.filter(({ volume }) => reset?.includes(volume ?? ""));
-  const { volumes, directories = [], steps = [] } = outcome;
+  const { volumes, directories, steps = [] } = outcome;
   const isNew = (service: string): boolean =>
     steps.some(({ name, before }) => before === null && unscoped(stack, name) === service);
   const lines = paths.flatMap(({ shown, volume, services }) => {
@@ -289,7 +289,7 @@ function lossLine(stack: string, { data, tied }: Notes, outcome: DeployOutcome):
   const homes = free.flatMap(({ volumes }) =>
     volumes.flatMap(
       name =>
-        outcome.directories?.find(directory => directory.volume === name)?.host ??
+        outcome.directories.find(directory => directory.volume === name)?.host ??
         outcome.volumes[name] ??
         [],
     ),

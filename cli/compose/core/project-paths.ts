@@ -415,7 +415,7 @@ class Contents {
     ) {
       throw composeError(
         `${known.view.host} cannot tell whether volume ${volume} of ${shown} is data: ` +
-          `${known.view.facts}. Start or upgrade that host, and try again`,
+          `${known.view.facts}. Start that host, and try again`,
       );
     }
     const isData = known !== undefined && (hasSeedMount(kept) || !followsProject(known));

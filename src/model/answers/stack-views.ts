@@ -139,7 +139,7 @@ export interface DeployOutcome extends StackOutcome {
   readonly directoryEdits?: readonly DirectoryEdits[];
   /** The env files, and the names of the variables from them, of the last release that has recorded any. */
   readonly inputs?: readonly string[] | undefined;
-  /** Fingerprints of the advice that the user has already seen, from the last release that has recorded any. */
+  /** Fingerprints of the advice that the user has seen, from the last release that has recorded any. */
   readonly advice?: readonly string[] | undefined;
   /** Those `warnings` that are advice, and do not concern this deployment. */
   readonly standingWarnings: readonly string[];
@@ -170,7 +170,7 @@ export interface DeployOutcome extends StackOutcome {
    * project should come first.
    */
   readonly needsBackup?: boolean;
-  /** In a plan: the deployment runs new code of any kind, so a backup should come first if that is possible. */
+  /** In a plan: the deployment runs new code of any kind, so a backup should come first if possible. */
   readonly wantsBackup?: boolean;
   /** In a plan: that backup can be prepared while the images are sent. */
   readonly canPrepareBackup?: boolean;

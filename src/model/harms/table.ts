@@ -229,7 +229,7 @@ export const harmsOfCheckout = table<CheckoutFacts>(
   row("anonymous-data", { test: ({ anonymousData }) => anonymousData, message: line => line }),
   // Both the volume and the directory may have writes that the other lacks, so the user decides.
   row("newer-directory", {
-    test: ({ plan: { directories = [], volumes } }) =>
+    test: ({ plan: { directories, volumes } }) =>
       directories.filter(({ volume }) => volumes[volume] !== "").slice(0, 1),
     message: ({ path, host, volume }) =>
       `docker compose has run on ${path} of ${host} since volume ${volume} got its data.`,

@@ -112,7 +112,11 @@ const ALWAYS = {
   [`GET ${OWN}/volumes`]: [],
   [`POST ${OWN}/bucket/backup`]: ["db"],
   [`POST ${OWN}/bucket/check`]: ["db"],
-  [`POST ${OWN}/bucket/recover`]: { lost: [{ name: "db", foundOn: [] }], unmet: [] },
+  [`POST ${OWN}/bucket/recover`]: {
+    directories: [],
+    lost: [{ name: "db", foundOn: [] }],
+    unmet: [],
+  },
   [`POST ${OWN}/bucket/volumes/db/restore`]: { ...RESTORE, silentHosts: [], rivals: [] },
   [`POST ${OWN}/mesh/rotate`]: { generation: 2 },
   [`POST ${OWN}/nodes/w1/move-data`]: [OFFER],
