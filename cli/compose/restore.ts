@@ -279,7 +279,7 @@ function awaitUpload(
 }
 
 function planText(name: string, view: ProjectRestoreView, nowMs: number): string {
-  const { returnsTo, atMs, isOneMoment, discardsSinceMs = atMs } = view;
+  const { returnsTo, atMs, isOneMoment, discardsSinceMs } = view;
   if (view.isDone)
     return `${name} has already returned to release ${returnsTo} and the data of ${dateText(atMs)}.\n`;
   const volumes = view.volumes.map(volume => {

@@ -49,8 +49,6 @@ export interface RestoreProgress {
   readonly text: string;
   /** The release that the restore has created. 0: none. */
   readonly release: number;
-  /** Whether `rollback --data` can undo it. */
-  readonly isUndoable: boolean;
   /** The volumes in which the restore has set aside the data that it replaced, as `HOST/NAME`. */
   readonly keptAs: readonly string[];
 }
@@ -75,7 +73,7 @@ export interface ProjectRestoreView {
   /** The time of the data. */
   readonly atMs: number;
   /** The restore discards no write from before this time. */
-  readonly discardsSinceMs?: number;
+  readonly discardsSinceMs: number;
   readonly isOneMoment: boolean;
   readonly volumes: readonly {
     readonly name: string;
@@ -96,9 +94,9 @@ export interface ProjectRestoreView {
   /** Whether the user asks for a `rollback --data` that has already been done, so nothing starts. */
   readonly isDone: boolean;
   /** The volumes and paths of the services that keep their present data. */
-  readonly staying?: readonly string[];
+  readonly staying: readonly string[];
   /** The jobs, such as migrations, whose work the restored data may lack. The next deployment runs them. */
-  readonly unseenJobs?: readonly string[];
+  readonly unseenJobs: readonly string[];
   /** Set if the code of another release than the restored one had run on the data, such as `release 4`. */
   readonly otherCode?: string;
 }

@@ -47,7 +47,6 @@ export function restoresOf(view: StateView, stack: string): readonly RestoreProg
       text: restoreText(view, restore),
       ...(replaced && { undo: { release: replaced.release, atMs: replaced.atMs } }),
       release: release?.number ?? 0,
-      isUndoable: replaced !== undefined,
       keptAs: keptAs.sort(),
     };
   });

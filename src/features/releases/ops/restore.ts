@@ -177,7 +177,18 @@ function repeatedUndo(
 ): ProjectRestoreView {
   const nothing = { id: "", volumes: [], changes: [], silentHosts: [], isOneMoment: true };
   const notes = ["This was done already, so nothing changes."];
-  return { ...nothing, atMs: restored?.atMs ?? 0, lastRelease, returnsTo, notes, isDone: true };
+  const atMs = restored?.atMs ?? 0;
+  return {
+    ...nothing,
+    staying: [],
+    unseenJobs: [],
+    atMs,
+    discardsSinceMs: atMs,
+    lastRelease,
+    returnsTo,
+    notes,
+    isDone: true,
+  };
 }
 
 /** Refuses a local copy whose upload has ended meanwhile, because the node may have removed it. */

@@ -169,7 +169,7 @@ t.test(
     t.same(shop.pass(5).runs(), []);
     shop.install(shop.parts.slice(1)).pass(20);
     t.same([shop.started[0], shop.started.toSorted()], ["db:1", ["api:1", "db:1", "web:1"]]);
-    t.match(shop.progress, { state: "done", release: 3, isUndoable: true });
+    t.match(shop.progress, { state: "done", release: 3, undo: { release: 2 } });
     t.match((await shop.history()).at(-1), /^3 rollback, deployed/);
 
     t.match(await shop.undo(), { returnsTo: 2 }, "the undo is undone");
@@ -269,7 +269,7 @@ t.test("after an order it waits for the host, and a user who gives up starts not
   t.same(shop.fill().install().pass(20).runs(), V1);
   t.match(
     shop.progress,
-    { state: "done", isUndoable: false },
+    { state: "done", undo: undefined },
     "what it has replaced was partly restored",
   );
   t.same(restoreProblems(shop.store.view), []);
