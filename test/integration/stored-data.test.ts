@@ -14,7 +14,10 @@ import { storedManifest } from "../../src/features/project-files/host/volume-man
 import { type LastImage, LastImages } from "../../src/images/last-images.ts";
 import { PulledImages } from "../../src/images/pulled-images.ts";
 import { PushedTags } from "../../src/images/pushed-tags.ts";
+import { HOST_STEPS } from "../../src/migrations/host/steps.ts";
+import { ROW_STEPS } from "../../src/migrations/rows/steps.ts";
 import { MANIFEST } from "../../src/model/project-files/fill-manifest.ts";
+import type { StateView } from "../../src/model/state/view.ts";
 import { loadBackup } from "../../src/recovery/backup.ts";
 import { realClock as clock } from "../../src/system/real.ts";
 import { LevelLocalStore } from "../../src/worker/local-store.ts";
@@ -65,11 +68,24 @@ async function compareAnswers(t: Test, host: StoredHost, { answers }: Recording,
   }
 }
 
+async function stateOf(fixture: Unpacked, manager: StoredHost): Promise<StateView> {
+  await manager.sh("rm -f present.backup; swarmd backup present.backup");
+  const file = createReadStream(join(fixture.dir, "present.backup"));
+  return (await loadBackup(file, "", { clock, logger })).view;
+}
+
+async function checkMigrated(t: Test, fixture: Unpacked, manager: StoredHost): Promise<void> {
+  const view = await until("the leader has run all migrations", async () => {
+    const present = await stateOf(fixture, manager);
+    return present.table("cluster").unordered()[0]?.lastMigration === ROW_STEPS.length && present;
+  });
+  const left = ROW_STEPS.flatMap(step => step.changes(view));
+  t.strictSame(left, [], "no row is left in an old form");
+}
+
 /** The API shows neither the content of a secret nor a private key, so this uses them. */
 async function checkSecrets(t: Test, fixture: Unpacked, manager: StoredHost): Promise<void> {
-  await manager.sh("swarmd backup present.backup");
-  const file = createReadStream(join(fixture.dir, "present.backup"));
-  const { view } = await loadBackup(file, "", { clock, logger });
+  const view = await stateOf(fixture, manager);
   const secret = view
     .table("secrets")
     .unordered()
@@ -117,6 +133,13 @@ async function testDataDirectories(t: Test, recording: Recording): Promise<void>
       silent.length === 0 && (await nodesOf(m1)).every(({ Status }) => Status.State === "ready")
     );
   });
+  await checkMigrated(t, fixture, m1);
+  for (const { name, dir } of [m1, w1]) {
+    const { format, lastMigration } = JSON.parse(
+      await readFile(join(dir, "data/format.json"), "utf8"),
+    );
+    t.strictSame([format, lastMigration], [1, HOST_STEPS.length], `${name} is migrated`);
+  }
   await checkSecrets(t, fixture, m1);
   await compareAnswers(t, m1, recording);
   for (const volume of Object.keys(recording.volumes).filter(isOfProjectFiles)) {
@@ -168,6 +191,7 @@ async function testBackupFile(t: Test, recording: Recording): Promise<void> {
   const fixture = await Unpacked.open(t, recording);
   const host = await fixture.newHost();
   await host.sh(`swarmd restore cluster.backup --advertise-addr ${host.addr}`);
+  await checkMigrated(t, fixture, host);
   await checkSecrets(t, fixture, host);
   await compareAnswers(t, host, recording, WITHOUT_HOSTS);
 }
@@ -178,6 +202,7 @@ async function testBucket(t: Test, recording: Recording): Promise<void> {
   const bucket = () => host.sh(`set -- bucket; ${DESCRIBE}`);
   const before = await bucket();
   await host.sh(`swarmd restore recovery --advertise-addr ${host.addr}`);
+  await checkMigrated(t, fixture, host);
   const images = (await fixture.engineAnswers("m1"))["/images/json"] as ImageInfo[];
   for (const { name } of recording.answers["/swarmd/v1/images"] as { name: string }[]) {
     const id = images.find(({ RepoTags }) => RepoTags?.includes(name))?.Id.replace("sha256:", "");

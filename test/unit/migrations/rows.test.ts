@@ -1,11 +1,23 @@
-import { readdirSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, readdirSync } from "node:fs";
+import { Readable } from "node:stream";
 import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { migrateState } from "../../../src/migrations/migrate-state.ts";
 import { ROW_STEPS } from "../../../src/migrations/rows/steps.ts";
-import type { TableName, Tables } from "../../../src/model/state/rows.ts";
+import { TABLE_NAMES, type TableName, type Tables } from "../../../src/model/state/rows.ts";
+import { loadBackup } from "../../../src/recovery/backup.ts";
+import { realClock } from "../../../src/system/real.ts";
+import { fixtureOf } from "../../stored/fixture.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
-import { AUTHORITY, containerSources, FAILOVER, oldRows } from "../../support/old-rows.ts";
+import {
+  AUTHORITY,
+  containerSources,
+  createRow,
+  FAILOVER,
+  oldRows,
+} from "../../support/old-rows.ts";
+import { RELEASES } from "../../support/releases.ts";
 
 function oldState(): MemoryStore {
   const store = new MemoryStore();
@@ -31,6 +43,26 @@ t.test("each step is repeatable, and changes nothing that a container is made fr
     [],
     "no step undoes an earlier one",
   );
+});
+
+t.test("the same holds for the state that each release has recorded", async t => {
+  for (const { name, commit } of RELEASES) {
+    const { archive } = fixtureOf(commit);
+    if (!existsSync(archive)) continue;
+    const backup = execFileSync("tar", ["-xOf", archive, "--wildcards", "*cluster.backup"]);
+    const deps = { clock: realClock, logger: silentLogger };
+    const { view } = await loadBackup(Readable.from([backup]), "", deps);
+    const store = new MemoryStore();
+    for (const table of TABLE_NAMES)
+      for (const row of view.table(table).all()) store.put(createRow(table, row));
+    const sources = containerSources(store.view);
+    t.ok(store.view.table("serviceSpecs").size > 0, `${name} has services`);
+    for (const { what, changes } of ROW_STEPS) {
+      for (const change of changes(store.view)) store.put(change);
+      t.strictSame(changes(store.view), [], `${name}: ${what}`);
+    }
+    t.strictSame(containerSources(store.view), sources, name);
+  }
 });
 
 t.test("the list has the steps in the order of their files' numbers", async t => {
