@@ -1,8 +1,8 @@
+import { readLines } from "../../src/base/lines.ts";
 import { MS_PER_S } from "../../src/base/units.ts";
 import { filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import type { ClusterEvent } from "./events.ts";
-import { linesOf } from "./follow.ts";
 import { clusterEvent, type DockerEvent } from "./past.ts";
 
 const RETRY_MS = 1_000;
@@ -22,7 +22,7 @@ export function followBackups(
   const follow = async (): Promise<void> => {
     const query = { ...since, filters: filtersQuery(["scope=swarm", "type=backup"]) };
     const response = await context.client().open("GET", "/events", { query, signal });
-    for await (const line of linesOf(response)) {
+    for await (const line of readLines(response)) {
       const event = clusterEvent(JSON.parse(line) as DockerEvent);
       if (event.type !== "backup") continue;
       since = { since: ((event.timeMs + 1) / MS_PER_S).toFixed(3) };

@@ -1,4 +1,4 @@
-import type { Readable } from "node:stream";
+import { readLines } from "../../src/base/lines.ts";
 import { type FeedLine, Picture, type PictureChange } from "../../src/state/feed/core/picture.ts";
 import { ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
@@ -37,7 +37,7 @@ async function* changesOf(
       const options = { query: picture.continuation, signal };
       const response = await context.client().open("GET", "/swarmd/v1/watch", options);
       isFirst = false;
-      for await (const text of linesOf(response)) {
+      for await (const text of readLines(response)) {
         yield picture.apply(JSON.parse(text) as FeedLine);
       }
     } catch (error) {
@@ -57,13 +57,4 @@ async function isStarting(context: CliContext, { status }: ApiError): Promise<bo
   if (status !== UNAVAILABLE) return false;
   const { node } = await context.client().own("GET /swarmd/v1/status");
   return node.localNodeState === "active" && node.isManager;
-}
-
-export async function* linesOf(source: Readable): AsyncGenerator<string, void> {
-  let rest = "";
-  for await (const chunk of source.setEncoding("utf8") as AsyncIterable<string>) {
-    const lines = (rest + chunk).split("\n");
-    rest = lines.pop() ?? "";
-    yield* lines;
-  }
 }

@@ -1,7 +1,12 @@
 /** A timer of a `Clock`. Time is injected: `system/` has the real clock, and tests have a virtual one. */
-export interface Timer {
+export interface Timer extends Disposable {
   /** Cancels the timer, so that its callback does not run. May be called twice. */
   cancel(): void;
+}
+
+/** Makes the handle of a timer. `using` cancels it. */
+export function timerOf(cancel: () => void): Timer {
+  return { cancel, [Symbol.dispose]: cancel };
 }
 
 /**

@@ -75,8 +75,8 @@ export async function waitAtMost(
   signal: AbortSignal,
 ): Promise<void> {
   const late = Promise.withResolvers<void>();
-  const timer = clock.setTimer("waiting", limitMs, () => late.resolve());
-  await withSignal(firstOf([work, late.promise]), signal).finally(() => timer.cancel());
+  using _timer = clock.setTimer("waiting", limitMs, () => late.resolve());
+  await withSignal(firstOf([work, late.promise]), signal);
 }
 
 /** A signal that aborts after `limitMs` with an error that names `what`. */

@@ -81,7 +81,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     const { service, clock } = this.#deps;
     if (kind === "local") return service.run(op, args, this.#origin(signal, warn));
     const timeoutMs = declaredTimeoutMs ?? (kind === "write" ? WRITE_TIMEOUT_MS : READ_TIMEOUT_MS);
-    const deadline = startDeadline(clock, `control ${op}`, timeoutMs, signal);
+    using deadline = startDeadline(clock, `control ${op}`, timeoutMs, signal);
     try {
       const isCurrent = kind === "read" && (await this.#barrier(deadline));
       if (!isCurrent) return await this.#atLeader(op, args, deadline, warn);
@@ -91,8 +91,6 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
       const isSlow = deadline.expired && declaredTimeoutMs !== undefined && this.#leader() !== null;
       if (isSlow && isSwarmError(error, "deadline_exceeded")) throw error;
       throw this.#explain(error, deadline, signal);
-    } finally {
-      deadline.done();
     }
   }
 
@@ -165,7 +163,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
       yield* service.logs(request, this.#origin(signal));
       return;
     }
-    const ended = new LinkedController(signal);
+    using ended = new LinkedController(signal);
     const lost = new SwarmError("not_leader", "the leader was lost while logs were being read");
     this.#untilReplaced(leader, LOG_POLL_MS, ended.signal).then(
       () => ended.abort(lost),
@@ -177,8 +175,6 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
       if (ended.signal.reason === lost) throw lost;
     } catch (error) {
       throw ended.signal.reason === lost ? lost : error;
-    } finally {
-      ended.abort();
     }
   }
 
@@ -289,16 +285,12 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     ask: (signal: AbortSignal) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> {
-    const ended = new LinkedController(signal);
+    using ended = new LinkedController(signal);
     const replaced = async (): Promise<never> => {
       await this.#untilReplaced(leader, LEADER_POLL_MS, ended.signal);
       throw new SwarmError("unknown_outcome", "the leader was lost before it answered");
     };
-    try {
-      return await firstOf([ask(ended.signal), replaced()]);
-    } finally {
-      ended.abort();
-    }
+    return await firstOf([ask(ended.signal), replaced()]);
   }
 
   async #untilReplaced({ raftId }: PeerInfo, everyMs: number, signal: AbortSignal): Promise<void> {

@@ -166,13 +166,11 @@ export class ControlService<Ops extends OperationTable> {
       asker: this.#deps.asker(),
       pause: pauseOf(clock, signal),
       waitFor: async (tables, isSo, limitMs) => {
-        const deadline = startDeadline(clock, "a change", limitMs, signal);
+        using deadline = startDeadline(clock, "a change", limitMs, signal);
         try {
           await untilState(store, tables, isSo, deadline.signal);
         } catch (error) {
           if (!deadline.expired) throw error;
-        } finally {
-          deadline.done();
         }
       },
       status: () => this.status(),

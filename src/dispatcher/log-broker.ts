@@ -259,8 +259,11 @@ export class LogBroker {
         }
         continue;
       }
-      const part = subscription.parts.get(nodeId) ?? { taskIds: new Set(), pending: 0, waiting: 0 };
-      subscription.parts.set(nodeId, part);
+      const part = subscription.parts.getOrInsertComputed(nodeId, () => ({
+        taskIds: new Set(),
+        pending: 0,
+        waiting: 0,
+      }));
       part.pending += 1;
       for (const id of taskIds) {
         part.taskIds.add(id);

@@ -104,10 +104,9 @@ export class PlannerLoop {
   async run(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
     this.#queue = new WorkQueue(this.#deps.planners.length);
-    const unsubscribe = [
-      store.onCommit(commit => this.#onCommit(commit)),
-      store.onRestore(() => this.#markAll()),
-    ];
+    using subscriptions = new DisposableStack();
+    subscriptions.defer(store.onCommit(commit => this.#onCommit(commit)));
+    subscriptions.defer(store.onRestore(() => this.#markAll()));
     try {
       this.#markAll();
       while (!signal.aborted) {
@@ -117,8 +116,6 @@ export class PlannerLoop {
       }
     } catch (error) {
       if (!signal.aborted) throw error;
-    } finally {
-      for (const stop of unsubscribe) stop();
     }
   }
 
@@ -170,14 +167,10 @@ export class PlannerLoop {
       if (this.#queue.hasDirty) return;
       this.#wakeSignal = Promise.withResolvers();
       const untilMs = Math.max(0, this.#queue.nextWakeMs - clock.nowMs());
-      const timer = clock.setTimer("planner wake-up", Math.min(untilMs, MAX_TIMER_MS), () =>
+      using _timer = clock.setTimer("planner wake-up", Math.min(untilMs, MAX_TIMER_MS), () =>
         this.#wakeUp(),
       );
-      try {
-        await withSignal(this.#wakeSignal.promise, signal);
-      } finally {
-        timer.cancel();
-      }
+      await withSignal(this.#wakeSignal.promise, signal);
     }
   }
 

@@ -276,13 +276,11 @@ export class RaftDriver implements RaftNode {
     timeout.abort();
     if (this.#handover.bestSuccessor() === null) return;
     const limit = new AbortController();
-    const timer = clock.setTimer("raft shutdown", SHUTDOWN_TRANSFER_MS, () => limit.abort());
+    using _timer = clock.setTimer("raft shutdown", SHUTDOWN_TRANSFER_MS, () => limit.abort());
     try {
       await this.#handover.transfer(limit.signal);
     } catch (error) {
       log.warn("leadership was not handed over", { error: errorMessage(error) });
-    } finally {
-      timer.cancel();
     }
   }
 

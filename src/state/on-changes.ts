@@ -41,27 +41,23 @@ export async function onChanges(
 ): Promise<void> {
   const { store, clock, logger } = deps;
   let changed = Promise.withResolvers<void>();
-  const stop = watch(store, duty, () => changed.resolve());
+  using _watch = watch(store, duty, () => changed.resolve());
   duty.onWake?.(() => changed.resolve());
-  try {
-    while (!signal.aborted) {
-      // Renewed before the step, so that a change during the step makes it run again at once.
-      changed = Promise.withResolvers();
-      try {
-        const dueMs = await duty.step(signal);
-        const timer = dueMs === null ? null : clock.setTimer("duty", dueMs, changed.resolve);
-        await withSignal(changed.promise, signal).finally(() => timer?.cancel());
-      } catch (error) {
-        if (signal.aborted) return;
-        // out_of_sequence only means that another write came first, so it is retried without a log line.
-        if (!isSwarmError(error, "out_of_sequence")) {
-          logger[duty.level ?? "warn"](duty.failure, { error: errorMessage(error) });
-        }
-        await sleep(clock, RETRY_MS, signal);
+  while (!signal.aborted) {
+    // Renewed before the step, so that a change during the step makes it run again at once.
+    changed = Promise.withResolvers();
+    try {
+      const dueMs = await duty.step(signal);
+      using _timer = dueMs === null ? null : clock.setTimer("duty", dueMs, changed.resolve);
+      await withSignal(changed.promise, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      // out_of_sequence only means that another write came first, so it is retried without a log line.
+      if (!isSwarmError(error, "out_of_sequence")) {
+        logger[duty.level ?? "warn"](duty.failure, { error: errorMessage(error) });
       }
+      await sleep(clock, RETRY_MS, signal);
     }
-  } finally {
-    stop();
   }
 }
 
@@ -76,29 +72,28 @@ export async function untilState(
   const check = (): void => {
     if (condition()) done.resolve();
   };
-  const stop = watch(store, { tables }, check);
+  using _watch = watch(store, { tables }, check);
   check();
-  await withSignal(done.promise, signal).finally(stop);
+  await withSignal(done.promise, signal);
 }
 
 /**
  * Calls the listener after each relevant commit, and whenever a Raft snapshot replaces the state
- * (`onRestore`): a manager that was behind gets changes that way too. Returns a function that unsubscribes.
+ * (`onRestore`): a manager that was behind gets changes that way too. Disposing of the result unsubscribes.
  */
 function watch(
   store: Watched,
   { tables, concerns }: Pick<Duty, "tables" | "concerns">,
   listener: () => void,
-): () => void {
+): Disposable {
   const isRelevant = (event: RowEvent): boolean =>
     tables.includes(event.table) && (concerns?.(event) ?? true);
-  const stops = [
-    store.onRestore(listener),
+  const subscriptions = new DisposableStack();
+  subscriptions.defer(store.onRestore(listener));
+  subscriptions.defer(
     store.onCommit(({ events }) => {
       if (events.some(isRelevant)) listener();
     }),
-  ];
-  return () => {
-    for (const stop of stops) stop();
-  };
+  );
+  return subscriptions;
 }

@@ -1,4 +1,4 @@
-import type { Clock, Timer, Timing } from "../base/clock.ts";
+import { type Clock, type Timer, type Timing, timerOf } from "../base/clock.ts";
 import { MS_PER_S } from "../base/units.ts";
 
 /** Node.js changes a longer delay to 1 ms (nodejs.org/api/timers.html). */
@@ -27,6 +27,6 @@ export const realClock: Clock = {
       handle = setTimeout(() => (leftMs > partMs ? wait(leftMs - partMs) : fn()), partMs);
     };
     wait(timing === "routine" ? toFullSecond(delayMs, Date.now()) : delayMs);
-    return { cancel: () => clearTimeout(handle) };
+    return timerOf(() => clearTimeout(handle));
   },
 };

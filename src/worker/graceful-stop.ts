@@ -66,15 +66,11 @@ export class GracefulStop {
     if (hasNoGraceLeft || graceMs <= DEFAULT_STOP_GRACE_MS)
       return executor.stop(containerId, Math.min(graceMs, DEFAULT_STOP_GRACE_MS), signal);
     const atMs = clock.nowMs();
-    const timer = clock.setTimer("stop signal", SIGNALED_AFTER_MS, () => onSignaled(atMs));
+    using _timer = clock.setTimer("stop signal", SIGNALED_AFTER_MS, () => onSignaled(atMs));
     const controller = new AbortController();
     this.#longStop = { graceMs, controller };
-    try {
-      await withLinked([signal, controller.signal], both =>
-        executor.stop(containerId, graceMs, both),
-      );
-    } finally {
-      timer.cancel();
-    }
+    await withLinked([signal, controller.signal], both =>
+      executor.stop(containerId, graceMs, both),
+    );
   }
 }

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../src/base/clock.ts";
+import { type Clock, type Timer, timerOf } from "../../src/base/clock.ts";
 import type { World } from "./world.ts";
 
 /** The wall clock at the start of each simulation. */
@@ -98,11 +98,9 @@ export class SimProcess {
         if (!canceled) fn();
       }),
     );
-    return {
-      cancel: () => {
-        canceled = true;
-        event.fn = null;
-      },
-    };
+    return timerOf(() => {
+      canceled = true;
+      event.fn = null;
+    });
   }
 }

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../src/base/clock.ts";
+import { type Clock, type Timer, timerOf } from "../../src/base/clock.ts";
 
 /** The clock of a process whose event loop can stop: time passes, and its timers fire late. */
 export class HeldClock implements Clock {
@@ -26,12 +26,10 @@ export class HeldClock implements Clock {
       else fn();
     };
     const timer = this.#clock.setTimer(name, delayMs, run);
-    return {
-      cancel: () => {
-        canceled = true;
-        timer.cancel();
-      },
-    };
+    return timerOf(() => {
+      canceled = true;
+      timer.cancel();
+    });
   }
 
   hold(): void {

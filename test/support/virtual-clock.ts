@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../../src/base/clock.ts";
+import { type Clock, type Timer, timerOf } from "../../src/base/clock.ts";
 
 interface Pending {
   readonly atMs: number;
@@ -40,7 +40,7 @@ export class VirtualClock implements Clock {
   setTimer(_name: string, delayMs: number, fn: () => void): Timer {
     const timer = { atMs: this.#elapsedMs + Math.max(0, delayMs), seq: this.#seq++, fn };
     this.#timers.add(timer);
-    return { cancel: () => void this.#timers.delete(timer) };
+    return timerOf(() => void this.#timers.delete(timer));
   }
 
   /** Advances the time by `ms` and fires the timers that become due. */

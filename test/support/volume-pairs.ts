@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { failureText } from "../../cli/volume/moves.ts";
-import type { Clock } from "../../src/base/clock.ts";
+import { type Clock, timerOf } from "../../src/base/clock.ts";
 import { SwarmError } from "../../src/base/errors.ts";
 import { RngIdSource } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -107,7 +107,7 @@ const CLOCK: Clock = {
   monoMs: () => 0,
   setTimer: (_, delayMs, fn) => {
     const timer = delayMs <= 1_000 ? setImmediate(fn) : undefined;
-    return { cancel: () => clearImmediate(timer) };
+    return timerOf(() => clearImmediate(timer));
   },
 };
 

@@ -216,12 +216,10 @@ async function founderReady(
   signal: AbortSignal,
 ): Promise<void> {
   const isReady = (): boolean => store.view.table("nodes").get(nodeId)?.status.state === "ready";
-  const deadline = startDeadline(clock, "founder ready", READY_WAIT_MS, signal);
+  using deadline = startDeadline(clock, "founder ready", READY_WAIT_MS, signal);
   try {
     await untilState(store, ["nodes"], isReady, deadline.signal);
   } catch (error) {
     if (!deadline.expired) throw error;
-  } finally {
-    deadline.done();
   }
 }

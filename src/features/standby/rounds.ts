@@ -132,7 +132,7 @@ export class Rounds {
   send(round: Round, signal: AbortSignal, stallMs = LONG_STALL_MS): Promise<void> {
     const { store, clock } = this.#deps;
     return this.#lock.use(signal, async () => {
-      const deadline = startDeadline(clock, "the copy", stallMs, signal);
+      using deadline = startDeadline(clock, "the copy", stallMs, signal);
       try {
         await this.#send(round, deadline.extend, deadline.signal);
       } catch (error) {
@@ -144,8 +144,6 @@ export class Rounds {
           `no data from ${from} has arrived on ${to} for ${duration(stallMs)}: ` +
             "check the disks of both hosts, and run swarmd network doctor",
         );
-      } finally {
-        deadline.done();
       }
     });
   }

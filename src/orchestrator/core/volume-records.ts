@@ -122,8 +122,7 @@ function runsOf(view: StateView, service: Service): Runs {
       // The user has released the slot from this node, giving up its data. That was after this task ran, so
       // the task must not make the node a home again.
       if (known !== undefined && readVolume(known).releasedTask === task.id) continue;
-      const nodes = runs.get(name) ?? new Map<string, Task>();
-      if (!nodes.has(task.nodeId)) runs.set(name, nodes.set(task.nodeId, task));
+      runs.getOrInsertComputed(name, () => new Map()).getOrInsert(task.nodeId, task);
     }
   }
   return runs;

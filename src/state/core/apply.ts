@@ -109,11 +109,7 @@ class Draft {
 
   /** Remembers the row as it was before the transaction. */
   #touch(table: TableName, id: string, before: RowMeta | undefined): void {
-    let ids = this.#touchedIds.get(table);
-    if (ids === undefined) {
-      ids = new Set();
-      this.#touchedIds.set(table, ids);
-    }
+    const ids = this.#touchedIds.getOrInsertComputed(table, () => new Set());
     if (ids.has(id)) return;
     ids.add(id);
     this.#touched.push({ table, id, before });

@@ -183,14 +183,7 @@ function line(value: object): string {
 
 /** Waits for the promise, or returns null after `waitMs`. The promise can then be awaited again. */
 async function nullAfter<T>(promise: Promise<T>, clock: Clock, waitMs: number): Promise<T | null> {
-  let cancel = (): void => undefined;
-  const passed = new Promise<null>(resolve => {
-    const timer = clock.setTimer("feed", waitMs, () => resolve(null));
-    cancel = () => timer.cancel();
-  });
-  try {
-    return await firstOf([promise, passed]);
-  } finally {
-    cancel();
-  }
+  const passed = Promise.withResolvers<null>();
+  using _timer = clock.setTimer("feed", waitMs, () => passed.resolve(null));
+  return await firstOf([promise, passed.promise]);
 }

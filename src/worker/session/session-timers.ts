@@ -1,4 +1,4 @@
-import type { Clock, Timer, Timing } from "../../base/clock.ts";
+import { type Clock, type Timer, type Timing, timerOf } from "../../base/clock.ts";
 
 /** The timers of one session: none of them fires after its end. */
 export class SessionTimers {
@@ -17,12 +17,10 @@ export class SessionTimers {
       fn();
     };
     const inner = this.#clock.setTimer(name, delayMs, onTime, timing);
-    const timer: Timer = {
-      cancel: () => {
-        inner.cancel();
-        this.#timers.delete(timer);
-      },
-    };
+    const timer: Timer = timerOf(() => {
+      inner.cancel();
+      this.#timers.delete(timer);
+    });
     if (this.#closed) inner.cancel();
     else this.#timers.add(timer);
     return timer;
@@ -35,7 +33,7 @@ export class SessionTimers {
       fn();
     };
     let timer = this.after(name, periodMs, onTime, timing);
-    return { cancel: () => timer.cancel() };
+    return timerOf(() => timer.cancel());
   }
 
   /** Idempotent. */

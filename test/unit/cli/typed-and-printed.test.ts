@@ -31,6 +31,14 @@ t.test("times", async t => {
     t.throws(() => read(text), /use 14:00/, text);
 });
 
+t.test("the user's clock follows each form of TZ", async t => {
+  for (const [zone, hour] of Object.entries({ "Asia/Tokyo": "05", "JST-9": "05", "": "14" })) {
+    process.env["TZ"] = zone;
+    const wantedMs = Date.parse(`2026-03-01T${hour}:00Z`);
+    t.equal(parseTime("2026-03-01 14:00", 0).firstMs, wantedMs, `TZ=${zone}`);
+  }
+});
+
 async function parsed(line: string, name: string) {
   const program = newProgram();
   await loadCommands(program, newContext(program, never), name);

@@ -3,7 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import t from "tap";
 import { OwnApiCredentials } from "../../../src/api/access/credentials.ts";
 import { AuditLog } from "../../../src/api/audit/audit-log.ts";
-import type { Clock } from "../../../src/base/clock.ts";
+import { type Clock, timerOf } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
 import type { NodeState } from "../../../src/daemon/disk/node-state.ts";
@@ -30,7 +30,7 @@ const clock: Clock = {
   ...realClock,
   setTimer: (name, delayMs, fn) => {
     // The test has no limit, and need not wait for the end of this one.
-    if (name === "forming the cluster") return { cancel: () => undefined };
+    if (name === "forming the cluster") return timerOf(() => undefined);
     return realClock.setTimer(name, DELAYS[name] ?? delayMs, fn);
   },
 };

@@ -5,7 +5,7 @@ import t, { type Test } from "tap";
 import { OwnApiCredentials } from "../../../src/api/access/credentials.ts";
 import { AuditLog } from "../../../src/api/audit/audit-log.ts";
 import type { InitRequest } from "../../../src/api/ports.ts";
-import type { Clock } from "../../../src/base/clock.ts";
+import { type Clock, timerOf } from "../../../src/base/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { nodeRemoval } from "../../../src/control/ops/nodes/nodes.ts";
 import { type DaemonConfig, SETTINGS } from "../../../src/daemon/config.ts";
@@ -64,7 +64,7 @@ const LIMITS = ["forming the cluster", "leaving the cluster", "the start", "stop
 
 function clockWith(delays: Readonly<Record<string, number>>): Clock {
   const setTimer: Clock["setTimer"] = (name, delayMs, fn) => {
-    if (LIMITS.includes(name) && delays[name] === undefined) return { cancel: () => undefined };
+    if (LIMITS.includes(name) && delays[name] === undefined) return timerOf(() => undefined);
     // The founder waits for no Engine.
     return realClock.setTimer(name, { "founder ready": 0, ...delays }[name] ?? delayMs, fn);
   };

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import t from "tap";
-import type { Clock, Timer } from "../../../src/base/clock.ts";
+import { type Clock, type Timer, timerOf } from "../../../src/base/clock.ts";
 import { newMessage } from "../../../src/raft/core/message.ts";
 import { MESSAGE_KINDS, type Message } from "../../../src/raft/core/types.ts";
 import { decodePeer, encodePeer } from "../../../src/raft/driver/member-context.ts";
@@ -33,7 +33,7 @@ class PausableClock implements Clock {
     const cancel = (): void => {
       this.#timers = this.#timers.filter(other => other !== fn);
     };
-    return { cancel };
+    return timerOf(cancel);
   }
 
   fireAt(timeMs: number): void {

@@ -58,8 +58,10 @@ export async function watchQuorum(
   // Sends the difference between the lasting problems and what this manager has sent. Leaves out problems
   // that the receiver's row already lists.
   const tell = async (receiver: Receiver, lasting: readonly Problem[]): Promise<void> => {
-    const delivery = deliveries.get(receiver.id) ?? { retries: new Retries(), told: [] };
-    deliveries.set(receiver.id, delivery);
+    const delivery = deliveries.getOrInsertComputed(receiver.id, () => ({
+      retries: new Retries(),
+      told: [],
+    }));
     const moment = { damper, nowMs: clock.monoMs() };
     const untold = unknownTo(receiver.told, lasting);
     const changes = changesFor(store.view, { ...receiver, told: delivery.told }, untold, moment);

@@ -53,36 +53,32 @@ export class VolumeMeter {
   ): Promise<VolumeReport> {
     const { engine, clock } = this.#deps;
     const late = Promise.withResolvers<null>();
-    const timer = clock.setTimer("measuring", waitMs, () => late.resolve(null));
-    try {
-      const [found, running, room, rsync] = await Promise.all([
-        listVolumes(engine, names, signal),
-        runningContainers(engine, signal),
-        this.#room(signal),
-        hasRsync(signal),
-      ]);
-      // Report only the containers that are not tasks of swarmd.
-      const others = running.filter(({ labels }) => labels[CLUSTER_LABEL] === undefined);
-      const volumes = found.map(async (volume): Promise<MeasuredVolume> => {
-        const { Name: name, Labels } = volume;
-        const users = others.filter(container => container.volumes.includes(name));
-        const content = await contentOf(volume);
-        const isMeasured = content.obstacle === "" && waitMs > 0;
-        const size = isMeasured
-          ? await firstOf([this.#sizeOf(await dataFolderOf(volume)), late.promise])
-          : null;
-        return {
-          name,
-          ...content,
-          size,
-          labels: Labels ?? {},
-          containers: users.map(user => user.name),
-        };
-      });
-      return { volumes: await Promise.all(volumes), room, hasRsync: rsync };
-    } finally {
-      timer.cancel();
-    }
+    using _timer = clock.setTimer("measuring", waitMs, () => late.resolve(null));
+    const [found, running, room, rsync] = await Promise.all([
+      listVolumes(engine, names, signal),
+      runningContainers(engine, signal),
+      this.#room(signal),
+      hasRsync(signal),
+    ]);
+    // Report only the containers that are not tasks of swarmd.
+    const others = running.filter(({ labels }) => labels[CLUSTER_LABEL] === undefined);
+    const volumes = found.map(async (volume): Promise<MeasuredVolume> => {
+      const { Name: name, Labels } = volume;
+      const users = others.filter(container => container.volumes.includes(name));
+      const content = await contentOf(volume);
+      const isMeasured = content.obstacle === "" && waitMs > 0;
+      const size = isMeasured
+        ? await firstOf([this.#sizeOf(await dataFolderOf(volume)), late.promise])
+        : null;
+      return {
+        name,
+        ...content,
+        size,
+        labels: Labels ?? {},
+        containers: users.map(user => user.name),
+      };
+    });
+    return { volumes: await Promise.all(volumes), room, hasRsync: rsync };
   }
 
   async #room(signal: AbortSignal): Promise<DiskAmount | null> {

@@ -92,7 +92,7 @@ function partsOf(labels: Labels): Parts {
     const [, kind, name = "", option = ""] = LABEL.exec(key.toLowerCase()) ?? [];
     if (kind === undefined) continue;
     const part = parts[kind as keyof Parts];
-    part.set(name, (part.get(name) ?? new Map<string, string>()).set(option, value));
+    part.getOrInsert(name, new Map()).set(option, value);
   }
   return parts;
 }
