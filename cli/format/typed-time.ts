@@ -58,7 +58,8 @@ function zoneOffsetMs(zone: string, text: string): number {
 
 /**
  * What a clock shows, as `2026-03-01T14:00:07`. Without an offset, it is the user's clock. Only `Date`
- * knows that clock: Temporal takes `TZ=JST-9` or the path of a zone's file for UTC, and fails if `TZ` is empty.
+ * knows that clock: Temporal takes `TZ=JST-9` or the path of a zone's file for UTC, and fails if
+ * `TZ` is empty.
  */
 export function wallTime(atMs: number, offsetMs: number | null = null): string {
   const ownMs = -new Date(atMs).getTimezoneOffset() * MS_PER_MINUTE;
