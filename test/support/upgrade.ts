@@ -159,7 +159,9 @@ async function addProject(lab: Lab): Promise<(t: Test) => Promise<void>> {
 
 /** A host of the old release gets an image from a manager of the new one. */
 async function ownImage(from: LabHost, to: LabHost): Promise<void> {
-  await from.docker(["tag", "busybox", "own:1"]);
+  const container = (await from.docker(["create", "busybox"])).trim();
+  await from.docker(["commit", container, "own:1"]);
+  await from.docker(["rm", container]);
   const there = ["--constraint", `node.hostname==${to.name}`];
   await must(from, "service", "create", "-d", "--name", "own", ...there, "own:1", "sleep", "99999");
   await untilRunning(from, "own", 1);

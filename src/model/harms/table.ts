@@ -156,7 +156,7 @@ export const harmsOfProject = table<ProjectFacts>(
 export interface FileFacts {
   readonly stack: string;
   readonly reading: Reading;
-  /** Of the current release. COMPAT(0.8): its releases have no record. */
+  /** Of the current release. STORED(0.8): its releases have no record. */
   readonly recorded: ReleaseFiles | undefined;
   /** The names of these files, and the user's command with the flags that choose them. */
   show(files: ReleaseFiles, kinds: readonly FileKind[]): Record<"names" | "command", string>;

@@ -1,4 +1,5 @@
 import t from "tap";
+import { PRODUCT_VERSION } from "../../../src/base/version.ts";
 import { hostProblems } from "../../../src/features/status/core/problems/hosts.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { nodeDescription } from "../../../src/worker/docker/answers.ts";
@@ -18,7 +19,10 @@ const INFO = {
 };
 
 function linesWith(FirewallBackend: { readonly Driver: string } | null): readonly string[] {
-  const description = readNodeDescription(nodeDescription({ ...INFO, FirewallBackend }));
+  const description = readNodeDescription({
+    ...nodeDescription({ ...INFO, FirewallBackend }),
+    version: PRODUCT_VERSION,
+  });
   const store = new MemoryStore();
   store.put({ op: "create", table: "nodes", row: aNode({ id: "w1", description }) });
   const managers = [{ nodeId: "m1", leader: true, voter: true, reachable: true }];
