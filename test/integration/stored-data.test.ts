@@ -24,15 +24,7 @@ import { LevelLocalStore } from "../../src/worker/local-store.ts";
 import { calendarUnavailable } from "../lab/calendar.ts";
 import { isInstalled } from "../lab/preflight.ts";
 import { differences } from "../stored/differences.ts";
-import {
-  DESCRIBE,
-  fixtureOf,
-  PROJECT,
-  type Recording,
-  recordingOf,
-  SECRET,
-  SITE,
-} from "../stored/fixture.ts";
+import { DESCRIBE, PROJECT, type Recording, recordingOf, SECRET, SITE } from "../stored/fixture.ts";
 import { prepareNamespaces, type StoredHost, Unpacked } from "../stored/unpacked.ts";
 import { api, labUnavailable, nodesOf, until } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
@@ -235,7 +227,6 @@ async function testBucket(t: Test, recording: Recording): Promise<void> {
 
 const wanted = process.argv.slice(2);
 for (const { name, commit } of RELEASES) {
-  if (!existsSync(fixtureOf(commit).archive)) continue;
   if (wanted.length > 0 && !wanted.some(start => name.startsWith(start))) continue;
   t.test(`what release ${name} has stored`, { skip }, async t => {
     const recording = recordingOf(commit);

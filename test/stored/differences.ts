@@ -7,6 +7,8 @@
 const NOT_STORED: readonly RegExp[] = [
   // Nodes report themselves and their tasks again, and migrations write rows.
   /\.(Version\.Index|UpdatedAt)$/,
+  // A node asks its Engine. Since 0.3, it lists its own network plugin too.
+  /\.Description\.Engine\.Plugins$/,
   // Measured on the machine of the test.
   /\/disks \.nodes\./,
   // The clock goes on.
