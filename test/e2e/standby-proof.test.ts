@@ -4,8 +4,6 @@ import t from "tap";
 import { poolPathsOf } from "../../src/engine/pool-links.ts";
 import type { LabHost } from "../lab/lab.ts";
 import {
-  census,
-  disturbances,
   labUnavailable,
   leaderOf,
   must,
@@ -16,17 +14,14 @@ import {
   untilRunning,
 } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
-import { buildRelease, RELEASES, releaseUnavailable } from "../support/releases.ts";
 import { PATIENCE_MS, untilStandby } from "../support/standbys.ts";
 
-/** "Fails over by itself" is shown only with evidence. The pools are made by the first release that had them. */
+/** "Fails over by itself" is shown only with evidence. */
 
-const FIRST = RELEASES.find(({ name }) => name.startsWith("0.4.0"));
-if (FIRST === undefined) throw new Error("0.4.0 is a release");
 /** No registry has it. */
 const IMAGE = "127.0.0.1:1/db:1";
 
-/** Empties a file in each round, as a power cut did in 0.4.0. The ioctl keeps the round usable as a parent. */
+/** Empties a file in each round, as a disk can that loses writes. The ioctl keeps the round usable as a parent. */
 const TEAR = `for my $round (grep { -d } glob("$ARGV[0]/rounds-*/*")) {
   open(my $dir, "<", $round) or die $!;
   ioctl($dir, 0x4008941a, my $off = pack("Q", 0)) or die $!;
@@ -40,16 +35,11 @@ exec /run/sync "$@"
 `;
 
 t.setTimeout(NO_TIMEOUT);
-const skip = labUnavailable() ?? (await releaseUnavailable(FIRST)) ?? false;
+const skip = labUnavailable() ?? false;
 
 t.test("a standby proves that it can take over", { skip }, async t => {
-  const present = process.env["SWARMD_BIN"];
   const lab = await startLab(t, "proof", { managers: 3, workers: 1 });
   const [m1, m3, w1] = [lab.host("m1"), lab.host("m3"), lab.host("w1")];
-  const restartAll = async (): Promise<void> => {
-    for (const host of lab.hosts()) await host.stop().then(() => host.start());
-    await leaderOf(lab);
-  };
   const status = async (via = m1): Promise<string> => (await swarmd(via, ["status"])).stdout;
   const untilStatus = (text: string | RegExp, via = m1) =>
     until(`status says ${text}`, async () => (await status(via)).match(text), PATIENCE_MS);
@@ -64,7 +54,6 @@ t.test("a standby proves that it can take over", { skip }, async t => {
     return logs.join().split("a standby's copy is not verified").length - 1;
   };
 
-  process.env["SWARMD_BIN"] = await buildRelease(FIRST, join(lab.dir, "first"));
   for (const host of [m3, w1]) {
     await host.useOwnDisk(5_000);
     await host.docker(["tag", "swarmd/app:1", IMAGE]);
@@ -72,7 +61,7 @@ t.test("a standby proves that it can take over", { skip }, async t => {
       must(m1, "node", "update", "--label-add=db=1", host.name),
     );
   }
-  await restartAll();
+  await leaderOf(lab);
   await must(
     m1,
     ...["service", "create", "--name", "db", "--no-resolve-image", "--init"],
@@ -81,17 +70,13 @@ t.test("a standby proves that it can take over", { skip }, async t => {
   );
   await inside("head -c 3000000 /dev/urandom >first; chown 5 first; touch second; ln -s x 'l\nü'");
 
-  await t.test("a copy that 0.4.0 has damaged is found before a move relies on it", async t => {
+  await t.test("a copy that a crash has damaged is found before a move relies on it", async t => {
     const { standby } = await untilStandby(lab, m1, "data");
-    await standby.stop();
+    const before = await files();
+    await standby.kill();
     await standby.exec(["perl", "-e", TEAR, poolOf(standby)]);
-    await standby.start();
-    await untilStandby(lab, m1, "data");
-    const [before, containers] = [await files(), await census(lab.hosts())];
-    if (present === undefined) delete process.env["SWARMD_BIN"];
-    else process.env["SWARMD_BIN"] = present;
-    await restartAll();
-    t.same(await disturbances(lab, containers), [], "the upgrade restarts nothing");
+    await standby.poweroff();
+    await standby.poweron();
     await until(
       "the move succeeds",
       () => must(m1, "volume", "move", "--yes", "data"),

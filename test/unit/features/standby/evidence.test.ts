@@ -41,6 +41,15 @@ t.test("a round is verified only if it builds on a verified one, on the same dis
     t.same(Object.keys(chainOf(copy, { ...next, ...change })), ["id", "epochs"]);
 });
 
+t.test("a copy that 0.4 has made is not trusted, nor is a round that builds on it", async t => {
+  const scene = new Scene();
+  if (scene.row.copy === null) throw new Error("the scene has a copy");
+  const { chain: _chain, ...copy } = scene.row.copy;
+  t.match(scene.patch({ copy }).blocker, /^its copy .* verified/);
+  const next = { nodeId: "n2", round: "next", parent: "r", epochs: ["e", "e"] };
+  t.strictSame(chainOf(copy, next), { id: "next", epochs: "e,e" });
+});
+
 t.test("a round is recorded again only if a new one would change nothing", async t => {
   const { copy } = new Scene().row;
   if (copy === null) throw new Error("the scene has a copy");
