@@ -14,6 +14,8 @@ const NOT_STORED: readonly RegExp[] = [
   // The clock goes on.
   /\/bucket \.backups\.\d+\.(dueMs|lateAtMs|checkDueMs)$/,
   /\/history\/incidents \.incidents\.\d+\.(untilMs|state|command)$/,
+  // The state is backed up again some minutes after a change. Its entry is the first.
+  /\/bucket \.backups\.0\.(last\.(atMs|bytes)|isBusy)$/,
   // Nothing listens at the receiver's address.
   /\/receivers \.\d+\.(failure|open)\b/,
   // An ability of the node that answers.

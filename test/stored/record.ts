@@ -19,6 +19,8 @@ import { BUCKET, DESCRIBE, fixtureOf, PROJECT, type Recording, SECRET, SITE } fr
  */
 
 const USAGE = "Usage: npm run record -- COMMIT [--program PATH]";
+/** The test continues at the time of the recording, and must end before the hourly backups are due. */
+const LAST_MINUTE = 40;
 
 /** The paths to ask, each with the first minor release that has it. */
 const PATHS: readonly (readonly [number, string])[] = [
@@ -271,6 +273,8 @@ const { values, positionals } = parseArgs({
 });
 const [revision] = positionals;
 if (revision === undefined || positionals.length > 1) throw new Error(USAGE);
+if (new Date().getUTCMinutes() > LAST_MINUTE)
+  throw new Error(`start within ${LAST_MINUTE} minutes after a full hour (UTC)`);
 const git = (...args: string[]) => must("git", ["git", "-C", import.meta.dirname, ...args]);
 const commit = (await git("rev-parse", "--verify", `${revision}^{commit}`)).trim();
 const { version } = JSON.parse(await git("show", `${commit}:package.json`)) as { version: string };
