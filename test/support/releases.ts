@@ -1,10 +1,11 @@
+import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { must, run } from "../lab/run.ts";
 
 /**
- * Builds the programs of earlier releases from the repository's history. upgrade.ts
- * upgrades a cluster of each of them to the present program.
+ * Lists the releases, and builds their programs from the repository's history. Tests of upgrades build
+ * only the last one. What the others have stored is in test/stored.
  */
 
 const CHECKOUT = resolve(import.meta.dirname, "../..");
@@ -14,71 +15,22 @@ const BUILD_TIMEOUT_MS = 120_000;
 export interface Release {
   readonly name: string;
   readonly commit: string;
-  /** Its nodes accept no new connection after a change to certain root certificates of users. */
-  readonly failsWithOwnRoot: boolean;
-  /** It has host names and keys for people. */
-  readonly hasSites: boolean;
 }
 
 /**
- * All supported releases, the oldest first. Add each new release when it is published. Two builds
- * call themselves 0.1.0.
+ * All releases, the oldest first. Add each new release when it is published, and record its fixture.
+ * Two builds call themselves 0.1.0.
  */
 export const RELEASES: readonly Release[] = [
-  {
-    name: "0.1.0 (9a3f0da)",
-    commit: "9a3f0da5028d83203f2872fc9893c259b0b01bbb",
-    failsWithOwnRoot: true,
-    hasSites: false,
-  },
-  {
-    name: "0.1.0 (4a7aa2c)",
-    commit: "4a7aa2c49d4d12bd94082406b32967a681411244",
-    failsWithOwnRoot: false,
-    hasSites: false,
-  },
-  {
-    name: "0.2.0 (edb29d6a)",
-    commit: "edb29d6ac4f907daec88e96ffd7acf488ca22a9f",
-    failsWithOwnRoot: false,
-    hasSites: true,
-  },
-  {
-    name: "0.3.0 (c40efcaf)",
-    commit: "c40efcafc417d2e1f3b9708e99b72f81bbb24611",
-    failsWithOwnRoot: false,
-    hasSites: true,
-  },
-  {
-    name: "0.4.0 (01b62a6c)",
-    commit: "01b62a6c3dbf5b3d8b3e0b7a0499658bd7536a50",
-    failsWithOwnRoot: false,
-    hasSites: true,
-  },
-  {
-    name: "0.5.0 (1a867a7b)",
-    commit: "1a867a7bf7d353e9517b1fd332787fd8555a9c59",
-    failsWithOwnRoot: false,
-    hasSites: true,
-  },
-  {
-    name: "0.6.0 (6bb1350a)",
-    commit: "6bb1350af1f6539e62052e9dd2174f727190a2fe",
-    failsWithOwnRoot: false,
-    hasSites: true,
-  },
-  {
-    name: "0.7.0 (b357362c)",
-    commit: "b357362c52d64621111e5a54e7e893b34ecb28a9",
-    failsWithOwnRoot: false,
-    hasSites: true,
-  },
-  {
-    name: "0.8.0 (6fdbae04)",
-    commit: "6fdbae049efe09ed1afc050f5b0f1b6b16bee925",
-    failsWithOwnRoot: false,
-    hasSites: true,
-  },
+  { name: "0.1.0 (9a3f0da)", commit: "9a3f0da5028d83203f2872fc9893c259b0b01bbb" },
+  { name: "0.1.0 (4a7aa2c)", commit: "4a7aa2c49d4d12bd94082406b32967a681411244" },
+  { name: "0.2.0 (edb29d6a)", commit: "edb29d6ac4f907daec88e96ffd7acf488ca22a9f" },
+  { name: "0.3.0 (c40efcaf)", commit: "c40efcafc417d2e1f3b9708e99b72f81bbb24611" },
+  { name: "0.4.0 (01b62a6c)", commit: "01b62a6c3dbf5b3d8b3e0b7a0499658bd7536a50" },
+  { name: "0.5.0 (1a867a7b)", commit: "1a867a7bf7d353e9517b1fd332787fd8555a9c59" },
+  { name: "0.6.0 (6bb1350a)", commit: "6bb1350af1f6539e62052e9dd2174f727190a2fe" },
+  { name: "0.7.0 (b357362c)", commit: "b357362c52d64621111e5a54e7e893b34ecb28a9" },
+  { name: "0.8.0 (6fdbae04)", commit: "6fdbae049efe09ed1afc050f5b0f1b6b16bee925" },
 ];
 
 /** Returns why the release cannot be built here, or null. A shallow clone lacks its commit. */
@@ -111,8 +63,9 @@ export async function buildRelease(
   dir: string,
 ): Promise<string> {
   await unpackRelease(commit, dir);
-  const build = 'cd "$1" && exec "$2" --import=tsx scripts/build.ts';
-  const command = ["sh", "-c", build, "sh", dir, process.execPath];
-  await must("build", command, { timeoutMs: BUILD_TIMEOUT_MS });
+  // Releases up to 0.8 run their scripts with tsx.
+  const flags = existsSync(join(dir, "node_modules/tsx")) ? ["--import=tsx"] : [];
+  const command = [process.execPath, ...flags, "scripts/build.ts"];
+  await must("build", command, { cwd: dir, timeoutMs: BUILD_TIMEOUT_MS });
   return join(dir, "dist/swarmd.js");
 }
