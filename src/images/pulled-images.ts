@@ -18,7 +18,7 @@ interface Pulled extends json.Decoded<typeof decodePulled> {}
 const decodePulled = json.object({
   id: json.required(json.nonEmpty(json.text())),
   /** The names by which services have used it. Empty if its tag has moved to another image. */
-  names: json.list(IMAGES_PAGE, json.nonEmpty(json.text())),
+  names: json.names(IMAGES_PAGE),
   usedAtMs: json.time,
 });
 

@@ -55,6 +55,11 @@ export function list<T>(max: number, item: Decoder<T>): Decoder<readonly NonNull
   return value => itemsOf(value, max, sent => item(sent) ?? null);
 }
 
+/** A list of strings, without the empty ones. */
+export function names(max: number): Decoder<readonly string[]> {
+  return list(max, nonEmpty(text()));
+}
+
 export function textMap(max: number): Decoder<Readonly<Record<string, string>>> {
   return value => textMapOf(value, max);
 }
@@ -115,7 +120,8 @@ type OptionalKeys<F> = {
 type Values<F> = { readonly [K in keyof F]: ValueOf<F[K]> };
 /** Makes editors and error messages show one plain object, with the comments of its fields. */
 type Plain<T> = { [K in keyof T]: T[K] } & {};
-type ObjectOf<F> = Plain<
+/** The type of an object with these fields, for a group of fields that several objects share. */
+export type ObjectOf<F> = Plain<
   Omit<Values<F>, OptionalKeys<F>> & Partial<Pick<Values<F>, OptionalKeys<F>>>
 >;
 type NullIfRequired<F> = F extends RequiredField<unknown> ? null : never;

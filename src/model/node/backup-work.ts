@@ -1,4 +1,4 @@
-import { countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
 import type { ProjectRecord } from "../state/data-history.ts";
 import type { PooledStage } from "./standby-work.ts";
 
@@ -86,27 +86,15 @@ export interface PauseCue {
 /** `isTogether`: whether all parts were paused at once. */
 export type Cue = PauseCue | { readonly kind: "resume"; readonly isTogether: boolean };
 
-export interface JointReport {
-  readonly stage: JointStage;
+export interface JointReport extends json.Decoded<typeof decodeJointReport> {}
+export const decodeJointReport = json.object({
+  stage: json.required(json.oneOf(JOINT_STAGES)),
   /** `atMs` and `isTogether` are set once the stage is `copied`. */
-  readonly atMs: number;
-  readonly isTogether: boolean;
+  atMs: json.time,
+  isTogether: json.boolean,
   /** Set if the node keeps its local copy (`holdsCopy`). */
-  readonly isHeld?: true;
-}
-
-export function decodeJointReport(value: unknown): JointReport | null {
-  const { stage: sent, atMs, isTogether, isHeld } = fieldsOf(value);
-  const stage = JOINT_STAGES.find(known => known === sent);
-  return stage === undefined
-    ? null
-    : {
-        stage,
-        atMs: timeOf(atMs),
-        isTogether: isTogether === true,
-        ...(isHeld === true && { isHeld }),
-      };
-}
+  isHeld: json.flag,
+});
 
 /**
  * Selects files of one snapshot, or all if there are no `paths`. The sizes are those of the whole snapshot.
@@ -145,25 +133,17 @@ type Job<Action extends BucketJob["action"]> = Extract<BucketJob, { readonly act
 export type RestoreJob = Job<"restore">;
 export type UpkeepJob = Job<"verify" | "keep-stills" | "release-copies">;
 
-export interface BackupResult {
-  readonly pauseMs: number;
-  /** In the order of the job's volumes. */
-  readonly bytes: readonly number[];
-  /** The time of the data. Absent if the job has found no held copy to upload. */
-  readonly atMs?: number;
-}
-
 /** The most volumes in one backup job. */
 export const BACKED_UP_AT_ONCE = 50;
 
-export function decodeBackupResult(value: unknown): BackupResult {
-  const { pauseMs, bytes, atMs } = fieldsOf(value);
-  return {
-    pauseMs: countOf(pauseMs),
-    bytes: itemsOf(bytes, BACKED_UP_AT_ONCE, item => countOf(item)),
-    ...(atMs !== undefined && { atMs: timeOf(atMs) }),
-  };
-}
+export interface BackupResult extends json.Decoded<typeof decodeBackupResult> {}
+export const decodeBackupResult = json.object({
+  pauseMs: json.count(),
+  /** In the order of the job's volumes. */
+  bytes: json.list(BACKED_UP_AT_ONCE, json.count()),
+  /** The time of the data. Absent if the job has found no held copy to upload. */
+  atMs: json.optional(json.time),
+});
 
 /** One backup in a repository. */
 export interface Snapshot {

@@ -1,4 +1,5 @@
 import { fnvHash } from "../../base/hash.ts";
+import * as json from "../api/decoders.ts";
 import type { OverlayEndpoint, OverlayService } from "../state/overlay.ts";
 
 /**
@@ -48,98 +49,107 @@ export interface LinkProbe extends Pick<ProbePlan, "managers" | "dataPathPort" |
   readonly mtus?: { readonly plain: number; readonly sealed: number };
 }
 
-export interface LinkReport {
-  readonly probe: ProbeReport;
-  /** The hosts whose packets arrived since the last round. */
-  readonly heard: HeardReport;
-}
+const MAX_ROWS = 1_024;
+const MAX_TEXT_BYTES = 1_024;
+const text = json.text(MAX_TEXT_BYTES);
 
 /** The connection to one other host, as the sender sees it. */
-export interface WayReport {
-  readonly index: number;
+export interface WayReport extends json.Decoded<typeof decodeWay> {}
+const decodeWay = json.object({
+  index: json.count(),
   /** Size in bytes of the largest confirmed packet on the underlay. 0 if none was confirmed. */
-  readonly reachedBytes: number;
-}
+  reachedBytes: json.count(),
+});
 
-export interface ProbeReport {
+export interface ProbeReport extends json.Decoded<typeof decodeProbeReport> {}
+export const decodeProbeReport = json.object({
   /** Why this host could not probe. Empty if it could. */
-  readonly problem: string;
+  problem: text,
   /** MTU of the device with the address for tunnels. */
-  readonly underlayMtu: number;
+  underlayMtu: json.count(),
   /** Size in bytes of the largest packet that was sent on the underlay. */
-  readonly triedBytes: number;
+  triedBytes: json.count(),
   /** Like `triedBytes`, through the encrypted mesh. */
-  readonly sealedTriedBytes: number;
-  readonly plain: readonly WayReport[];
+  sealedTriedBytes: json.count(),
+  plain: json.list(MAX_ROWS, decodeWay),
   /**
    * Like `plain`, through the encrypted mesh. Null if that was not requested, or is impossible on this
    * host.
    */
-  readonly sealed: readonly WayReport[] | null;
-  readonly sealedProblem: string;
+  sealed: json.nullable(json.list(MAX_ROWS, decodeWay), value => value !== null),
+  sealedProblem: text,
   /** The result for each manager's control port. `problem` is empty if it accepted a connection. */
-  readonly control: readonly { readonly nodeId: string; readonly problem: string }[];
+  control: json.list(MAX_ROWS, json.object({ nodeId: text, problem: text })),
   /** Faults that the host has found in its own networks. */
-  readonly troubles: readonly string[];
-}
+  troubles: json.list(MAX_ROWS, text),
+});
 
 /** Indexes of the hosts whose packets arrived. */
-export interface HeardReport {
-  readonly plain: readonly number[];
-  readonly sealed: readonly number[];
-}
+export interface HeardReport extends json.Decoded<typeof decodeHeardReport> {}
+export const decodeHeardReport = json.object({
+  plain: json.list(MAX_ROWS, json.count()),
+  sealed: json.list(MAX_ROWS, json.count()),
+});
+
+export interface LinkReport extends json.Decoded<typeof decodeLinkReport> {}
+export const decodeLinkReport = json.object({
+  probe: decodeProbeReport,
+  /** The hosts whose packets arrived since the last round. */
+  heard: decodeHeardReport,
+});
 
 /**
  * Counts and a digest of the services and endpoints of one network. The leader compares a node's digest
  * with its own, to see whether the node has the current ones.
  */
-export interface TableSummary {
-  readonly services: number;
-  readonly endpoints: number;
-  readonly serving: number;
-  readonly digest: string;
-}
+export interface TableSummary extends json.Decoded<typeof decodeTable> {}
+const decodeTable = json.object({
+  services: json.count(),
+  endpoints: json.count(),
+  serving: json.count(),
+  digest: text,
+});
 
 /** Counts of what a network's namespace contains, or should contain. */
-export interface ProgramSummary {
+export interface ProgramSummary extends json.Decoded<typeof decodeProgram> {}
+const decodeProgram = json.object({
   /** Other hosts with a route to them. */
-  readonly hosts: number;
+  hosts: json.count(),
   /** Addresses of endpoints on other hosts. */
-  readonly routes: number;
+  routes: json.count(),
   /** Addresses of endpoints on this host. */
-  readonly locals: number;
+  locals: json.count(),
   /** Virtual addresses of services. */
-  readonly vips: number;
+  vips: json.count(),
   /** Published ports. */
-  readonly ports: number;
+  ports: json.count(),
   /** Backends of all virtual addresses and ports together. */
-  readonly backends: number;
-}
+  backends: json.count(),
+});
 
 /**
  * A change that another program has made to a network, found by the node's regular comparison with the
  * kernel.
  */
-export interface AuditFinding {
-  readonly atMs: number;
-  readonly what: string;
-}
+export interface AuditFinding extends json.Decoded<typeof decodeFinding> {}
+const decodeFinding = json.object({ atMs: json.time, what: text });
 
-export interface NetworkReport {
+export interface NetworkReport extends json.Decoded<typeof decodeNetworkReport> {}
+export const decodeNetworkReport = json.object({
   /** Why the network does not work on this node. Empty if it works. */
-  readonly problem: string;
+  problem: text,
   /** The rows that the leader sent. Null if it sent none. */
-  readonly told: TableSummary | null;
+  told: json.nullable(decodeTable),
   /** The content that the namespace should have. Null if this node needs no namespace now. */
-  readonly wanted: ProgramSummary | null;
+  wanted: json.nullable(decodeProgram),
   /** The content that it has. Null if there is no namespace. */
-  readonly programmed: ProgramSummary | null;
+  programmed: json.nullable(decodeProgram),
   /** Epoch ms of the last comparison with the kernel. 0 if there was none yet. */
-  readonly auditedAtMs: number;
+  auditedAtMs: json.time,
   /** Number of repairs since the daemon's start. `findings` has the latest. */
-  readonly repairs: number;
-  readonly findings: readonly AuditFinding[];
-}
+  repairs: json.count(),
+  findings: json.list(MAX_ROWS, decodeFinding),
+});
 
 /** Counts the rows and computes their digest, which does not depend on their order. */
 export function summarize(

@@ -1,25 +1,28 @@
-import { boundedText, countOf, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
 
 /**
  * The access log of the edge (the reverse proxy). Each node keeps its newest requests, and the leader
  * reads them in pages, from the newest to the oldest. They are not in the replicated state.
  */
 
+const STATUS_MAX = 999;
+
 /** An HTTP request that the edge has answered. */
-export interface EdgeRequest {
+export interface EdgeRequest extends json.Decoded<typeof decodeEdgeRequest> {}
+const decodeEdgeRequest = json.object({
   /** When the answer ended. */
-  readonly atMs: number;
+  atMs: json.time,
   /** The visitor's address. */
-  readonly client: string;
-  readonly method: string;
+  client: json.text(),
+  method: json.text(),
   /** Without the part after the question mark, which may contain secrets. */
-  readonly path: string;
-  readonly status: number;
-  readonly bytes: number;
-  readonly durationMs: number;
+  path: json.text(),
+  status: json.count(STATUS_MAX),
+  bytes: json.count(),
+  durationMs: json.count(),
   /** Why the visitor got no complete response. Empty if the response was complete. */
-  readonly problem: string;
-}
+  problem: json.text(),
+});
 
 /**
  * Asks the node for the newest requests to a host name. The answer is `{ requests: EdgeRequest[] }`, the
@@ -74,20 +77,7 @@ export interface SeenRequest extends EdgeRequest {
 
 /** Limit of requests in one answer. */
 export const EDGE_REQUESTS_MAX = 10_000;
-const STATUS_MAX = 999;
 
-export function decodeEdgeRequests(value: unknown): readonly EdgeRequest[] {
-  return itemsOf(fieldsOf(value)["requests"], EDGE_REQUESTS_MAX, item => {
-    const { atMs, client, method, path, status, bytes, durationMs, problem } = fieldsOf(item);
-    return {
-      atMs: timeOf(atMs),
-      client: boundedText(client),
-      method: boundedText(method),
-      path: boundedText(path),
-      status: countOf(status, STATUS_MAX),
-      bytes: countOf(bytes),
-      durationMs: countOf(durationMs),
-      problem: boundedText(problem),
-    };
-  });
-}
+export const decodeEdgeRequests = json.object({
+  requests: json.list(EDGE_REQUESTS_MAX, decodeEdgeRequest),
+});

@@ -1,5 +1,5 @@
 import { MIB, MS_PER_S } from "../../base/units.ts";
-import { boundedText, fieldsOf, itemsOf, timeOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
 import { bytes } from "../text/amounts.ts";
 
 /**
@@ -59,12 +59,14 @@ export const FIGURES = {
 
 export type SubjectKind = keyof typeof FIGURES;
 
-export interface Subject {
-  readonly kind: SubjectKind;
-  readonly name: string;
+export interface Subject extends json.ObjectOf<typeof SUBJECT> {}
+const SUBJECT = {
+  kind: json.required(json.oneOf(Object.keys(FIGURES) as SubjectKind[])),
+  name: json.text(),
   /** The name of the service at that time. Empty for a host. */
-  readonly owner: string;
-}
+  owner: json.text(),
+};
+export const decodeSubject = json.object(SUBJECT);
 
 /** The values of one subject, in the order of `FIGURES`. Null: not measured. */
 export type Values = readonly (number | null)[];
@@ -87,43 +89,32 @@ export interface FiguresQuestion extends Period {
   readonly of: string;
 }
 
-/** A row for each step. Its first value is the step's start divided by `stepMs`, and the figures follow. */
-export interface SubjectRows extends Subject {
-  readonly rows: readonly Values[];
-}
-
-export interface FiguresPage {
-  readonly subjects: readonly SubjectRows[];
-  /** Where the next page begins; 0 after the last one. */
-  readonly nextMs: number;
-}
-
 /** The most subjects that one host records per minute. The busiest sites come first. */
 export const SUBJECTS_MAX = 1_000;
 export const STEPS_MAX = 360;
 const VALUES_MAX = 16;
 
+function decodeValues(row: unknown): Values | null {
+  if (!Array.isArray(row)) return null;
+  return row.slice(0, VALUES_MAX).map(cell => (Number.isFinite(cell) ? Number(cell) : null));
+}
+
+/** A row for each step. Its first value is the step's start divided by `stepMs`, and the figures follow. */
+export interface SubjectRows extends json.Decoded<typeof decodeRows> {}
+const decodeRows = json.object({
+  ...SUBJECT,
+  rows: json.list(STEPS_MAX + 1, decodeValues),
+});
+
+export interface FiguresPage extends json.Decoded<typeof decodeFigures> {}
+export const decodeFigures = json.object({
+  subjects: json.required(json.list(10 * SUBJECTS_MAX, decodeRows)),
+  /** Where the next page begins; 0 after the last one. */
+  nextMs: json.time,
+});
+
 export function subjectKey({ kind, name, owner }: Subject): string {
   return `${kind} ${owner} ${name}`;
-}
-
-export function decodeSubject(value: unknown): Subject | null {
-  const { kind, name, owner } = fieldsOf(value);
-  if (typeof kind !== "string" || !Object.hasOwn(FIGURES, kind)) return null;
-  return { kind: kind as SubjectKind, name: boundedText(name), owner: boundedText(owner) };
-}
-
-export function decodeFigures(value: unknown): FiguresPage | null {
-  const { subjects, nextMs } = fieldsOf(value);
-  const rowOf = (row: unknown): Values | null =>
-    Array.isArray(row)
-      ? row.slice(0, VALUES_MAX).map(cell => (Number.isFinite(cell) ? Number(cell) : null))
-      : null;
-  const all = itemsOf(subjects, 10 * SUBJECTS_MAX, item => {
-    const subject = decodeSubject(item);
-    return subject && { ...subject, rows: itemsOf(fieldsOf(item)["rows"], STEPS_MAX + 1, rowOf) };
-  });
-  return subjects === undefined ? null : { subjects: all, nextMs: timeOf(nextMs) };
 }
 
 export function figureText(value: number, unit: Figure["unit"]): string {

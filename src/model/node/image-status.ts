@@ -1,16 +1,12 @@
-import { boundedText, fieldsOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
 
 /** A node's answer to `get-image`. */
-export interface ImageStatus {
+export interface ImageStatus extends json.Decoded<typeof decodeImageStatus> {}
+export const decodeImageStatus = json.object({
   /** Why the node lacks the image, for users. Empty if it has the image. */
-  readonly lack: string;
+  lack: json.text(),
   /** Set while the node pulls the image. */
-  readonly isPulling?: true;
-}
+  isPulling: json.flag,
+});
 
 export const STILL_PULLING: ImageStatus = { lack: "it is still being pulled", isPulling: true };
-
-export function readImageStatus(value: unknown): ImageStatus {
-  const { lack, isPulling } = fieldsOf(value);
-  return { lack: boundedText(lack), ...(isPulling === true && { isPulling }) };
-}

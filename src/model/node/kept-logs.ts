@@ -1,5 +1,4 @@
 import * as json from "../api/decoders.ts";
-import { fieldsOf, itemsOf } from "../api/untrusted.ts";
 
 /** Logs that nodes keep after their tasks were removed (docs/operate/disks.md). */
 
@@ -23,7 +22,3 @@ export const decodeKeptLog = json.object({
 
 /** One line of a kept log, stored as JSON. `text` includes its newline. */
 export type KeptLine = readonly [timestampNs: string, stream: "stdout" | "stderr", text: string];
-
-export function decodeKeptLogs(value: unknown): readonly KeptLog[] {
-  return itemsOf(fieldsOf(value)["logs"], KEPT_LOGS_MAX, decodeKeptLog);
-}

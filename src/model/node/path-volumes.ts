@@ -1,4 +1,4 @@
-import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
 import type { FileEntry } from "./file-entry.ts";
 
 /**
@@ -7,27 +7,45 @@ import type { FileEntry } from "./file-entry.ts";
  * This file has the request about such a volume, and the node's answer (docs/design/project-files.md).
  */
 
-export interface PathVolumeFacts {
+/** The most entries in an answer. Beyond that, entries that containers have created are left out. */
+export const PATH_STATES_MAX = 50_000;
+const NAMES_MAX = 1_000;
+const texts = json.list(NAMES_MAX, json.text());
+
+export interface PathVolumeFacts extends json.Decoded<typeof decodeFacts> {}
+const decodeFacts = json.object({
   /** The path as users write it. STORED(0.3): empty for a volume that such a node has created. */
-  readonly path: string;
+  path: json.text(),
   /** The volume follows the project if it holds `files` (a directory) or `file` (a single file). */
-  readonly holds: "files" | "file" | "data" | "nothing";
+  holds: json.oneOf(["files", "file", "nothing"], "data"),
   /** The paths in the volume that count as data, although the rest may follow the project. */
-  readonly data: readonly string[];
+  data: texts,
   /** The services whose users own its files, if the node knows any. */
-  readonly owners?: readonly string[];
+  owners: json.optional(texts),
   /** As in `FillManifest`. */
-  readonly leftBy?: readonly string[];
-}
+  leftBy: json.optional(texts),
+});
+
+const decodeEntry: json.Decoder<FileEntry> = json.object({
+  kind: json.oneOf(["file", "directory", "link"], "other"),
+  hash: json.text(),
+  bytes: json.count(),
+  mode: json.count(),
+  isTracked: json.flag,
+  isSeed: json.flag,
+  sender: json.optional(json.text()),
+  access: json.optional(json.text()),
+} satisfies json.FieldsOf<FileEntry>);
 
 /** One path in a volume that follows the project: what was deployed there, and what is there now. */
-export interface PathState {
-  readonly path: string;
+export interface PathState extends json.Decoded<typeof decodeState> {}
+const decodeState = json.object({
+  path: json.text(),
   /** The entry that the project sent. Absent if a container has created the path. */
-  readonly sent?: FileEntry;
+  sent: json.optional(decodeEntry),
   /** The entry that the volume has now. Absent if a container has deleted the path. */
-  readonly now?: FileEntry;
-}
+  now: json.optional(decodeEntry),
+});
 
 /** A subdirectory that also has a volume of its own, such as `uploads` in the volume of `./app`. */
 export interface InnerPath {
@@ -47,19 +65,16 @@ export interface PathVolumeQuestion {
   readonly inner?: readonly InnerPath[];
 }
 
-export interface PathVolumeAnswer {
+export interface PathVolumeAnswer extends json.Decoded<typeof decodePathVolume> {}
+export const decodePathVolume = json.object({
   /** Null if the node does not have the volume. */
-  readonly facts: PathVolumeFacts | null;
-  readonly content: readonly PathState[];
+  facts: json.required(json.nullable(decodeFacts)),
+  content: json.list(PATH_STATES_MAX, decodeState),
   /** The number of entries on all pages. */
-  readonly total: number;
+  total: json.count(PATH_STATES_MAX),
   /** The paths of `inner` that have such files. */
-  readonly occupied?: readonly string[];
-}
-
-/** The most entries in an answer. Beyond that, entries that containers have created are left out. */
-export const PATH_STATES_MAX = 50_000;
-const NAMES_MAX = 1_000;
+  occupied: json.optional(texts),
+});
 
 /** The `paths` that lie below `outer`, made relative to it: `./app/uploads` below `./app` is `uploads`. */
 export function innerPaths(outer: string, paths: readonly InnerPath[]): readonly InnerPath[] {
@@ -69,54 +84,4 @@ export function innerPaths(outer: string, paths: readonly InnerPath[]): readonly
     .filter(({ path }) => outer !== "" && path !== outer && path.startsWith(prefix))
     .map(inner => ({ ...inner, path: inner.path.slice(prefix.length) }))
     .filter(({ path }) => !path.split("/").some(isEmptyOrDots));
-}
-
-function decodeNames(value: unknown): readonly string[] {
-  return itemsOf(value, NAMES_MAX, item => boundedText(item));
-}
-
-function decodeEntry(value: unknown): FileEntry {
-  const { kind, hash, bytes, mode, isTracked, isSeed, sender, access } = fieldsOf(value);
-  return {
-    kind: kind === "file" || kind === "directory" || kind === "link" ? kind : "other",
-    hash: boundedText(hash),
-    bytes: countOf(bytes),
-    mode: countOf(mode),
-    ...(isTracked === true && { isTracked }),
-    ...(isSeed === true && { isSeed }),
-    ...(sender !== undefined && { sender: boundedText(sender) }),
-    ...(access !== undefined && { access: boundedText(access) }),
-  };
-}
-
-function decodeState(value: unknown): PathState {
-  const { path, sent, now } = fieldsOf(value);
-  return {
-    path: boundedText(path),
-    ...(sent !== undefined && { sent: decodeEntry(sent) }),
-    ...(now !== undefined && { now: decodeEntry(now) }),
-  };
-}
-
-function decodeFacts(value: unknown): PathVolumeFacts {
-  const { path, holds, data, owners, leftBy } = fieldsOf(value);
-  return {
-    path: boundedText(path),
-    holds: holds === "files" || holds === "file" || holds === "nothing" ? holds : "data",
-    data: decodeNames(data),
-    ...(owners !== undefined && { owners: decodeNames(owners) }),
-    ...(leftBy !== undefined && { leftBy: decodeNames(leftBy) }),
-  };
-}
-
-/** Null if the value is not an answer to this request. */
-export function decodePathVolume(value: unknown): PathVolumeAnswer | null {
-  const { facts, content, total, occupied } = fieldsOf(value);
-  if (facts === undefined) return null;
-  return {
-    facts: facts === null ? null : decodeFacts(facts),
-    content: itemsOf(content, PATH_STATES_MAX, decodeState),
-    total: countOf(total, PATH_STATES_MAX),
-    ...(occupied !== undefined && { occupied: decodeNames(occupied) }),
-  };
 }

@@ -1,4 +1,4 @@
-import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
 import type { Permitted } from "./permitted.ts";
 
 /**
@@ -15,19 +15,20 @@ import type { Permitted } from "./permitted.ts";
  * stays open. The leader fetches a ticket, commits the round to the state, and then sends the ticket back
  * in an order. The lease begins at the ticket's time, so a delayed order cannot make it longer.
  */
-export interface Ticket {
+export interface Ticket extends json.Decoded<typeof decodeTicket> {}
+const decodeTicket = json.object({
   /** Changes when the daemon restarts. */
-  readonly process: string;
+  process: json.text(),
   /**
    * The number of `limit` orders that the node had carried out when it issued the ticket. The node refuses
    * an `open` order if another `limit` has come since then.
    */
-  readonly limits: number;
+  limits: json.count(),
   /** On the node's monotonic clock. */
-  readonly atMs: number;
+  atMs: json.count(),
   /** Set if the host is shutting down, and its services acknowledge no write after this time. */
-  readonly isLast?: true;
-}
+  isLast: json.flag,
+});
 
 /**
  * The leader's commit of a round also records whether the standby is armed. The orders around it are:
@@ -41,91 +42,55 @@ export interface GateOrder {
   readonly ticket: Ticket;
 }
 
-export interface GateReport {
-  readonly ticket: Ticket;
+export interface GateReport extends json.Decoded<typeof decodeGateReport> {}
+export const decodeGateReport = json.object({
+  ticket: decodeTicket,
   /** Whether the containers have a gate that closes by itself. */
-  readonly isLimited: boolean;
+  isLimited: json.required(json.strictBoolean),
   /**
    * Whether the gate needs an order: its lease ends soon, a container waits to start, or the daemon to
    * stop.
    */
-  readonly mustOpen: boolean;
+  mustOpen: json.boolean,
   /** Set if the reason for `mustOpen` is that the lease ends soon. */
-  readonly isLate?: true;
+  isLate: json.flag,
   /** Why the order was not carried out; empty if it was. */
-  readonly refusal: string;
-}
-
-export function decodeGateReport(value: unknown): GateReport | null {
-  const { ticket, isLimited, mustOpen, isLate, refusal } = fieldsOf(value);
-  const { process, limits, atMs, isLast } = fieldsOf(ticket);
-  if (typeof isLimited !== "boolean") return null;
-  return {
-    ticket: {
-      process: boundedText(process),
-      limits: countOf(limits),
-      atMs: countOf(atMs),
-      ...(isLast === true && { isLast }),
-    },
-    isLimited,
-    mustOpen: mustOpen === true,
-    ...(isLate === true && { isLate }),
-    refusal: boundedText(refusal),
-  };
-}
-
-export interface PoolReport {
-  /** The ids of the standby's snapshots that are whole on the node's disk. */
-  readonly rounds: readonly string[];
-  /** How many of the volumes are in the pool. `all`: also in one subvolume, as a snapshot needs it. */
-  readonly pooled: "all" | "some" | "none";
-  /** Why the node lacks the data of one of the volumes; empty if it has all. */
-  readonly lack: string;
-  /** An id that changes when the host boots after a crash or power cut, in which it may have lost writes. */
-  readonly epoch: string;
-  /** What a snapshot would leave out of the volumes; empty if nothing, or if it was not asked for. */
-  readonly omitted: string;
-  /** Set if nothing was written to the volumes after the round that the request names in `since`. */
-  readonly isUnchanged?: true;
-}
+  refusal: json.text(),
+});
 
 const ROUNDS_MAX = 100;
-const ID = /^\w{1,64}$/;
+const decodeId = json.where(json.text(), id => /^\w{1,64}$/.test(id));
 
-export function decodePoolReport(value: unknown): PoolReport | null {
-  const { rounds, pooled, lack, epoch, omitted, isUnchanged } = fieldsOf(value);
-  if (pooled !== "all" && pooled !== "some" && pooled !== "none") return null;
-  const idOf = (item: unknown): string | null => ID.exec(boundedText(item))?.[0] ?? null;
-  const epochId = idOf(epoch);
-  if (epochId === null) return null;
-  return {
-    rounds: itemsOf(rounds, ROUNDS_MAX, idOf),
-    pooled,
-    lack: boundedText(lack),
-    epoch: epochId,
-    omitted: boundedText(omitted),
-    ...(isUnchanged === true && { isUnchanged }),
-  };
-}
+export interface PoolReport extends json.Decoded<typeof decodePoolReport> {}
+export const decodePoolReport = json.object({
+  /** The ids of the standby's snapshots that are whole on the node's disk. */
+  rounds: json.list(ROUNDS_MAX, decodeId),
+  /** How many of the volumes are in the pool. `all`: also in one subvolume, as a snapshot needs it. */
+  pooled: json.required(json.oneOf(["all", "some", "none"])),
+  /** Why the node lacks the data of one of the volumes; empty if it has all. */
+  lack: json.text(),
+  /** An id that changes when the host boots after a crash or power cut, in which it may have lost writes. */
+  epoch: json.required(decodeId),
+  /** What a snapshot would leave out of the volumes; empty if nothing, or if it was not asked for. */
+  omitted: json.text(),
+  /** Set if nothing was written to the volumes after the round that the request names in `since`. */
+  isUnchanged: json.flag,
+});
 
 /** Checksums over all files of a round. */
-export interface Digest {
+export interface Digest extends json.ObjectOf<typeof DIGEST> {}
+const DIGEST = {
   /** The checksum of their names, kinds, sizes, modes and owners, and of the targets of links. */
-  readonly entries: string;
-  readonly contents: string;
-}
+  entries: json.text(),
+  contents: json.text(),
+};
 
-export interface DigestReport extends Digest {
-  readonly state: "running" | "done" | "failed";
-  readonly error: string;
-}
-
-export function decodeDigestReport(value: unknown): DigestReport | null {
-  const { state, error, entries, contents } = fieldsOf(value);
-  if (state !== "running" && state !== "done" && state !== "failed") return null;
-  const sums = { entries: boundedText(entries), contents: boundedText(contents) };
-  return { state, error: boundedText(error), ...sums };
-}
+export interface DigestReport extends json.Decoded<typeof decodeDigestReport> {}
+export const decodeDigestReport = json.object({
+  state: json.required(json.oneOf(["running", "done", "failed"])),
+  error: json.text(),
+  ...DIGEST,
+});
 
 /** The sending and the receiving job of a round. */
 export type RoundJob = {

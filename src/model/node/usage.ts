@@ -1,24 +1,30 @@
-import { boundedText, fieldsOf, itemsOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
 
 /** The load of hosts and tasks. Nodes measure it when somebody asks. The state does not contain it. */
 
-export interface Usage {
-  /** Busy processors: 1.5 means one and a half. */
-  readonly cpus: number;
-  readonly memoryBytes: number;
-}
+const MAX_TASKS = 10_000;
 
-export interface TaskUsage extends Usage {
-  readonly taskId: string;
+export interface Usage extends json.ObjectOf<typeof USAGE> {}
+const USAGE = {
+  /** Busy processors: 1.5 means one and a half. */
+  cpus: amountOf,
+  memoryBytes: amountOf,
+};
+
+export interface TaskUsage extends json.Decoded<typeof decodeTaskUsage> {}
+const decodeTaskUsage = json.object({
+  taskId: json.required(json.nonEmpty(json.text())),
+  ...USAGE,
   /** Set if the task's program does not listen yet. */
-  readonly isStarting?: true;
-}
+  isStarting: json.flag,
+});
 
 /** The answer of a node. `host` includes all other programs on the host. */
-export interface NodeUsage {
-  readonly host: Usage;
-  readonly tasks: readonly TaskUsage[];
-}
+export interface NodeUsage extends json.Decoded<typeof decodeNodeUsage> {}
+export const decodeNodeUsage = json.object({
+  host: json.required(json.object(USAGE)),
+  tasks: json.list(MAX_TASKS, decodeTaskUsage),
+});
 
 export interface ClusterUsage {
   /** By node id. Nodes that did not answer are missing. */
@@ -41,23 +47,6 @@ export function usageById({ nodes }: ClusterUsage): UsageById {
   };
 }
 
-const MAX_TASKS = 10_000;
-
-/** Decodes the answer of a node, which may be compromised. */
-export function decodeNodeUsage(value: unknown): NodeUsage | null {
-  const { host, tasks } = fieldsOf(value);
-  if (host === undefined) return null;
-  return {
-    host: usageOf(host),
-    tasks: itemsOf(tasks, MAX_TASKS, item => {
-      const taskId = boundedText(fieldsOf(item)["taskId"]);
-      if (taskId === "") return null;
-      const isStarting = fieldsOf(item)["isStarting"] === true;
-      return { taskId, ...usageOf(item), ...(isStarting && { isStarting }) };
-    }),
-  };
-}
-
 /** Where in its container a task serves a number about its load. */
 export interface MetricSource {
   readonly scheme: "http" | "https";
@@ -66,21 +55,11 @@ export interface MetricSource {
 }
 
 /** A number that a task serves about its own load. */
-export interface TaskMetric {
-  readonly taskId: string;
-  readonly value: number;
-}
-
-/** Decodes one item of a node's answer. Null if its `value` is negative or not a number. */
-export function decodeTaskMetric(item: unknown): TaskMetric | null {
-  const { taskId, value } = fieldsOf(item);
-  return amountOf(value) === value ? { taskId: boundedText(taskId), value: amountOf(value) } : null;
-}
-
-function usageOf(value: unknown): Usage {
-  const { cpus, memoryBytes } = fieldsOf(value);
-  return { cpus: amountOf(cpus), memoryBytes: amountOf(memoryBytes) };
-}
+export interface TaskMetric extends json.Decoded<typeof decodeTaskMetric> {}
+export const decodeTaskMetric = json.object({
+  taskId: json.text(),
+  value: json.required(amountOf, value => amountOf(value) === value),
+});
 
 /** A number that is not negative. Other values become 0. */
 function amountOf(value: unknown): number {

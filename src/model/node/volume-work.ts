@@ -1,10 +1,9 @@
 import { isSwarmError, SwarmError } from "../../base/errors.ts";
-import { boundedText, countOf, fieldsOf, itemsOf, textMapOf, timeOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
 import type { VolumeMark } from "../state/volume-rows.ts";
 import {
   BACKED_UP_AT_ONCE,
   type BackupPart,
-  type BackupResult,
   type BucketJob,
   decodeBackupResult,
 } from "./backup-work.ts";
@@ -20,99 +19,61 @@ import type { PooledStage, RoundJob, StandbyJob } from "./standby-work.ts";
  * rest.
  */
 
+const decodeMark: json.Decoder<VolumeMark | null> = json.object({
+  isLeft: json.required(json.strictBoolean),
+  index: json.count(),
+});
+
 /** A volume on the Engine that was asked. */
-export interface FoundVolume {
-  readonly name: string;
+export interface FoundVolume extends json.Decoded<typeof decodeFoundVolume> {}
+export const decodeFoundVolume = json.object({
+  name: json.text(),
   /** When its data was last changed, in epoch milliseconds of that host. 0 if it is empty. */
-  readonly changedAtMs: number;
+  changedAtMs: json.time,
   /** Whether every node reaches the same data, because its driver has global scope. */
-  readonly isGlobal?: true;
+  isGlobal: json.flag,
   /** Whether its options mount a remote file system, or a tmpfs. */
-  readonly isRemote?: true;
+  isRemote: json.flag,
   /** The note beside the data that says whether this copy is the current one, or was left by its tasks. */
-  readonly mark?: VolumeMark;
-}
-
-/** Null if the value is not a mark. */
-export function decodeMark(value: unknown): VolumeMark | null {
-  const { isLeft, index } = fieldsOf(value);
-  return typeof isLeft === "boolean" ? { isLeft, index: countOf(index) } : null;
-}
-
-export function decodeFoundVolume(value: unknown): FoundVolume {
-  const { name, changedAtMs, isGlobal, isRemote } = fieldsOf(value);
-  const mark = decodeMark(fieldsOf(value)["mark"]);
-  return {
-    name: boundedText(name),
-    changedAtMs: timeOf(changedAtMs),
-    ...(isGlobal === true && { isGlobal }),
-    ...(isRemote === true && { isRemote }),
-    ...(mark !== null && { mark }),
-  };
-}
+  mark: json.optional(decodeMark),
+});
 
 /** Disk space, and the number of files and directories. */
-export interface DiskAmount {
-  readonly bytes: number;
-  readonly files: number;
-}
+export interface DiskAmount extends json.ObjectOf<typeof DISK_AMOUNT> {}
+const DISK_AMOUNT = {
+  bytes: json.count(),
+  files: json.count(),
+};
 
-export interface VolumeSize extends DiskAmount {
-  readonly changedAtMs: number;
-}
-
-export interface MeasuredVolume {
-  readonly name: string;
-  /** Why swarmd cannot read or replace its data; empty if it can. */
-  readonly obstacle: string;
-  readonly isEmpty: boolean;
-  /** Null if `obstacle` is set, or if the node is still measuring. */
-  readonly size: VolumeSize | null;
-  readonly labels: Readonly<Record<string, string>>;
-  /** Names of running containers that mount it and belong to no task. */
-  readonly containers: readonly string[];
-}
-
-export interface VolumeReport {
-  /** Those of the requested volumes that exist. */
-  readonly volumes: readonly MeasuredVolume[];
-  /** What is free for new volumes. Null if the node cannot tell. */
-  readonly room: DiskAmount | null;
-  readonly hasRsync: boolean;
-}
+export interface VolumeSize extends json.Decoded<typeof decodeSize> {}
+const decodeSize = json.object({ ...DISK_AMOUNT, changedAtMs: json.time });
 
 /** The most volumes in one request, so that the answer fits into a message. */
 export const MEASURED_AT_ONCE = 200;
 const LABELS_MAX = 100;
 const CONTAINERS_MAX = 10;
 
-function decodeAmount(value: unknown): DiskAmount {
-  const { bytes, files } = fieldsOf(value);
-  return { bytes: countOf(bytes), files: countOf(files) };
-}
+export interface MeasuredVolume extends json.Decoded<typeof decodeMeasured> {}
+const decodeMeasured = json.object({
+  name: json.text(),
+  /** Why swarmd cannot read or replace its data; empty if it can. */
+  obstacle: json.text(),
+  isEmpty: json.boolean,
+  /** Null if `obstacle` is set, or if the node is still measuring. */
+  size: json.nullable(decodeSize, Boolean),
+  labels: json.textMap(LABELS_MAX),
+  /** Names of running containers that mount it and belong to no task. */
+  containers: json.names(CONTAINERS_MAX),
+});
 
-function decodeMeasured(value: unknown): MeasuredVolume {
-  const { name, obstacle, isEmpty, size, labels, containers } = fieldsOf(value);
-  return {
-    name: boundedText(name),
-    obstacle: boundedText(obstacle),
-    isEmpty: isEmpty === true,
-    size: size
-      ? { ...decodeAmount(size), changedAtMs: timeOf(fieldsOf(size)["changedAtMs"]) }
-      : null,
-    labels: textMapOf(labels, LABELS_MAX),
-    containers: itemsOf(containers, CONTAINERS_MAX, item => boundedText(item) || null),
-  };
-}
-
-export function decodeVolumeReport(value: unknown): VolumeReport {
-  const { volumes, room, hasRsync } = fieldsOf(value);
-  return {
-    volumes: itemsOf(volumes, MEASURED_AT_ONCE, decodeMeasured),
-    room: room ? decodeAmount(room) : null,
-    hasRsync: hasRsync === true,
-  };
-}
+export interface VolumeReport extends json.Decoded<typeof decodeVolumeReport> {}
+export const decodeVolumeReport = json.object({
+  /** Those of the requested volumes that exist. */
+  volumes: json.list(MEASURED_AT_ONCE, decodeMeasured),
+  /** What is free for new volumes. Null if the node cannot tell. */
+  room: json.nullable(json.object(DISK_AMOUNT), Boolean),
+  hasRsync: json.boolean,
+});
 
 /**
  * A job that sends or receives a volume's data through a tunnel. A stage is identified by `stageId` and
@@ -176,28 +137,28 @@ export type LocalJob =
   | { readonly action: "discard"; readonly stageId: string };
 
 /** Directories of a host that cannot be copied, and whether users would miss their content. */
-export interface LeftOut {
-  readonly names: readonly string[];
-  readonly hasData: boolean;
-}
+export interface LeftOut extends json.Decoded<typeof decodeLeftOut> {}
+const decodeLeftOut = json.object({
+  names: json.list(BACKED_UP_AT_ONCE, json.text()),
+  hasData: json.oneOf([false], true),
+});
 
-export interface JobReport {
+export interface JobReport extends json.Decoded<typeof decodeJobReport> {}
+export const decodeJobReport = json.object({
   /** `unknown`: it was never started, or the daemon has restarted since. */
-  readonly state: "running" | "done" | "failed" | "unknown";
-  readonly error: string;
+  state: json.required(json.oneOf(["running", "done", "failed", "unknown"])),
+  error: json.text(),
   /** Whether a container started or stopped during the job, so that another attempt may succeed. */
-  readonly isDisturbed?: boolean;
+  isDisturbed: json.oneOf<boolean>([true]),
   /** Set if a backup has failed only because of these directories. */
-  readonly leftOut?: LeftOut;
+  leftOut: json.optional(decodeLeftOut, Boolean),
   /** When it started, on the node's clock. */
-  readonly startedAtMs: number;
+  startedAtMs: json.time,
   /** The bytes that have passed through its tunnel. */
-  readonly bytes: number;
+  bytes: json.count(),
   /** The result, for a backup that is done. */
-  readonly result?: BackupResult;
-}
-
-const JOB_STATES: readonly JobReport["state"][] = ["running", "done", "failed", "unknown"];
+  result: json.optional(decodeBackupResult),
+});
 
 /** The error of a job that failed because a container started or stopped. It sets `isDisturbed`. */
 export function disturbance(text: string): SwarmError {
@@ -220,32 +181,6 @@ export class LeftOutError extends SwarmError {
 
 export function leftOutBy(error: unknown): LeftOut | null {
   return error instanceof LeftOutError ? error.leftOut : null;
-}
-
-function decodeLeftOut(value: unknown): LeftOut | null {
-  if (!value) return null;
-  const { names, hasData } = fieldsOf(value);
-  return {
-    names: itemsOf(names, BACKED_UP_AT_ONCE, name => boundedText(name)),
-    hasData: hasData !== false,
-  };
-}
-
-export function decodeJobReport(value: unknown): JobReport | null {
-  const fields = fieldsOf(value);
-  const state = JOB_STATES.find(known => known === fields["state"]);
-  if (state === undefined) return null;
-  const { error, isDisturbed, startedAtMs, bytes, result } = fields;
-  const leftOut = decodeLeftOut(fields["leftOut"]);
-  return {
-    state,
-    error: boundedText(error),
-    ...(isDisturbed === true && { isDisturbed }),
-    ...(leftOut && { leftOut }),
-    startedAtMs: timeOf(startedAtMs),
-    bytes: countOf(bytes),
-    ...(result !== undefined && { result: decodeBackupResult(result) }),
-  };
 }
 
 export interface JobOnNode {

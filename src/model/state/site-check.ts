@@ -1,3 +1,5 @@
+import * as json from "../api/decoders.ts";
+import { boundedText } from "../api/untrusted.ts";
 import type { HostProtocol } from "./host-protocol.ts";
 
 /**
@@ -56,14 +58,17 @@ export interface SiteAnswer {
   readonly location?: string;
 }
 
-/** The answers to several checks, as a node sends them. */
-export interface SiteAnswers {
-  readonly statuses: readonly number[];
-  /** The redirect target of each answer; empty if it has none. */
-  readonly locations: readonly string[];
-}
-
 export const LOCATION_CHARS_MAX = 200;
+
+/** The answers to several checks, as a node sends them. */
+export interface SiteAnswers extends json.Decoded<typeof decodeSiteAnswers> {}
+export const decodeSiteAnswers = json.object({
+  statuses: json.list(SITE_CHECKS_MAX, json.count()),
+  /** The redirect target of each answer; empty if it has none. */
+  locations: json.list(SITE_CHECKS_MAX, location =>
+    boundedText(location, LOCATION_CHARS_MAX).replace(/[^!-~]/g, "?"),
+  ),
+});
 
 export function isRedirect(status: number): boolean {
   return [301, 302, 303, 307, 308].includes(status);

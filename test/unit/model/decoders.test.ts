@@ -121,9 +121,9 @@ t.test("a limit counts the items that were sent, also those that are dropped", a
 t.test("a required field may be empty or null, but must be sent", async t => {
   const decode = json.object({
     facts: json.required(json.nullable(json.count())),
-    names: json.required(json.list(1, json.text()), Array.isArray),
+    names: json.required(json.names(1), Array.isArray),
   });
-  t.strictSame(decode({ facts: null, names: [] }), { facts: null, names: [] });
+  t.strictSame(decode({ facts: null, names: [""] }), { facts: null, names: [] });
   t.equal(decode({ names: [] }), null);
   t.equal(decode({ facts: 1, names: "a" }), null);
 });

@@ -14,14 +14,12 @@ import { dataPathProblems } from "../../../src/control/core/networks/network-sta
 import type { NodeAsker } from "../../../src/control/ports.ts";
 import type { NetworkStatus } from "../../../src/model/answers/data-path-status.ts";
 import {
+  decodeNetworkReport,
+  decodeProbeReport,
   type NetworkReport,
   type ProbeReport,
   summarize,
 } from "../../../src/model/node/data-path.ts";
-import {
-  decodeNetworkReport,
-  decodeProbeReport,
-} from "../../../src/model/node/data-path-answers.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { decodeProbe, encodeProbe, SizeSearch } from "../../../src/overlay/core/probe.ts";
 import { Prober } from "../../../src/overlay/reports/prober.ts";
