@@ -1,15 +1,8 @@
 import { PORT_MAX } from "../../base/units.ts";
 import { PORT_PROTOCOL } from "../api/api-shapes.ts";
-import type { GenericResourceSpec, PortConfig } from "../api/service-spec.ts";
-import {
-  boundedText,
-  countOf,
-  type Fields,
-  fieldsOf,
-  itemsOf,
-  textMapOf,
-  timeOf,
-} from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
+import type { GenericResourceSpec } from "../api/service-spec.ts";
+import { boundedText, countOf, fieldsOf, textMapOf } from "../api/untrusted.ts";
 import { previousAbilitiesIn } from "../previous-release/abilities.ts";
 import { decodeDiskHolders } from "../state/disk-holders.ts";
 import { PROBED } from "../state/host-faults.ts";
@@ -23,7 +16,7 @@ import {
   SITE_FAULTS,
   type TaskStatus,
 } from "../state/rows.ts";
-import { decodeStrayContainers } from "../state/stray-containers.ts";
+import { STRAY_CONTAINERS } from "../state/stray-containers.ts";
 import type { TaskState } from "../state/task-state.ts";
 import { minorOf } from "../state/versions.ts";
 import { canonicalIp, parseCidr, parseIp } from "../text/ip.ts";
@@ -51,33 +44,109 @@ const MAX_ITEMS = 10_000;
 /** The most listening ports in a status. The lowest ones are kept. */
 export const LISTENING_MAX = 100;
 
+const id = json.text(ID_MAX_BYTES);
+const optionalText = json.optional(json.text(), json.isString);
+const port = json.where(json.count(PORT_MAX), number => number > 0);
+
+const decodePort = json.object({
+  Protocol: json.required(json.oneOf(PORT_PROTOCOL.values)),
+  TargetPort: json.required(port),
+  PublishedPort: json.count(PORT_MAX),
+  PublishMode: () => "host" as const,
+});
+
+const decodeStatus = json.object({
+  timestampMs: json.time,
+  message: json.text(),
+  err: json.text(),
+  containerId: id,
+  pid: json.count(UINT32_MAX),
+  exitCode: exitCodeOf,
+  ports: json.list(MAX_ITEMS, decodePort),
+  health: json.oneOf(["unhealthy", "notReady"]),
+  isAwaitingSites: json.flag,
+  hasExited: json.flag,
+  isDiskFull: json.strictBoolean,
+  isInterrupted: json.flag,
+  hasFailedInit: json.flag,
+  wasStarting: json.flag,
+  hookFailure: json.optional(json.text()),
+  listening: json.nonEmpty(json.list(LISTENING_MAX, port)),
+} satisfies json.FieldsOf<Omit<TaskStatus, "state">>);
+
 export function readTaskStatus(state: TaskState, value: unknown): TaskStatus {
-  const fields = fieldsOf(value);
-  const listening = itemsOf(
-    fields["listening"],
-    LISTENING_MAX,
-    port => countOf(port, PORT_MAX) || null,
-  );
-  return {
-    state,
-    timestampMs: timeOf(fields["timestampMs"]),
-    message: boundedText(fields["message"]),
-    err: boundedText(fields["err"]),
-    containerId: boundedText(fields["containerId"], ID_MAX_BYTES),
-    pid: countOf(fields["pid"], UINT32_MAX),
-    exitCode: exitCodeOf(fields["exitCode"]),
-    ports: itemsOf(fields["ports"], MAX_ITEMS, portOf),
-    ...(fields["health"] === "unhealthy" && { health: "unhealthy" }),
-    ...(fields["health"] === "notReady" && { health: "notReady" }),
-    ...(fields["isAwaitingSites"] === true && { isAwaitingSites: true }),
-    ...(fields["hasExited"] === true && { hasExited: true }),
-    ...(typeof fields["isDiskFull"] === "boolean" && { isDiskFull: fields["isDiskFull"] }),
-    ...(fields["isInterrupted"] === true && { isInterrupted: true }),
-    ...(fields["hasFailedInit"] === true && { hasFailedInit: true }),
-    ...(fields["wasStarting"] === true && { wasStarting: true }),
-    ...(fields["hookFailure"] !== undefined && { hookFailure: boundedText(fields["hookFailure"]) }),
-    ...(listening.length > 0 && { listening }),
-  };
+  return { state, ...decodeStatus(value) };
+}
+
+const positive = json.where(json.count(), number => number > 0);
+const name = json.required(json.nonEmpty(json.text()));
+const cidr = json.where(json.text(), text => parseCidr(text) !== null);
+const address = json.where(json.text(), text => parseIp(text) !== null);
+const publicKey = json.where(json.text(), text => WIREGUARD_KEY.test(text));
+
+const decodeMeshKey = json.object({
+  generation: json.required(positive),
+  publicKey: json.required(publicKey),
+} satisfies json.FieldsOf<MeshKey>);
+
+/** Drops a malformed address or key, because other nodes use them in commands. */
+const decodeOverlay = json.object({
+  addr: value => address(value) ?? "",
+  publicKey: value => publicKey(value) ?? "",
+  translated: json.flag,
+  ownAddrs: json.optional(
+    json.list(MAX_OWN_ADDRS, item => canonicalIp(boundedText(item))),
+    Array.isArray,
+  ),
+  ipv6: json.flag,
+  meshProblem: json.nonEmpty(json.text()),
+  changesKeys: json.flag,
+  meshKeys: json.nonEmpty(json.list(MAX_MESH_KEYS, decodeMeshKey)),
+  lagging: json.nonEmpty(json.list(MESH_LAGGING_MAX, id)),
+  problem: json.text(),
+} satisfies json.FieldsOf<OverlayCapability>);
+
+const decodeDescription = json.object({
+  version: json.where(id, text => minorOf(text) !== null),
+  hostname: json.text(),
+  architecture: json.text(),
+  os: json.text(),
+  resources: json.object({
+    nanoCpus: json.count(),
+    memoryBytes: json.count(),
+    generic: json.list(MAX_ITEMS, genericResourceOf),
+  }),
+  engineVersion: json.text(),
+  engineLabels: json.textMap(MAX_ITEMS),
+  plugins: json.list(MAX_ITEMS, json.object({ type: name, name })),
+  networks: json.optional(json.list(MAX_HOST_NETWORKS, cidr)),
+  globalVolumeDrivers: json.nonEmpty(json.names(MAX_ITEMS)),
+  missing: json.optional(json.names(MAX_ITEMS), Array.isArray),
+  edge: optionalText,
+  apiAddr: optionalText,
+  listenAddr: optionalText,
+  httpAddr: optionalText,
+  certificatePem: json.optional(json.text(CERTIFICATE_MAX_BYTES), json.isString),
+  isEngineLost: json.flag,
+  isStopping: json.flag,
+  lacksHttp2: json.flag,
+  needsReboot: json.flag,
+  usesNftables: json.flag,
+  standbyLack: optionalText,
+  pruneFault: optionalText,
+  machine: json.optional(id, json.isString),
+  failedProbes: failedProbesOf,
+  siteFaults: siteFaultsOf,
+  overlay: json.optional(decodeOverlay, value => typeof value === "object" && value !== null),
+  disk: diskOf,
+  diskHolders: json.nonEmpty(decodeDiskHolders),
+  roomRequest: positive,
+  pool: json.optional(decodePoolUse),
+  ...STRAY_CONTAINERS,
+} satisfies json.FieldsOf<NodeDescription>);
+
+export function readNodeDescription(value: unknown): NodeDescription {
+  return { ...decodeDescription(value), ...previousAbilitiesIn(fieldsOf(value)) };
 }
 
 /** On some platforms, the exit code is negative if a process could not be started. */
@@ -85,114 +154,6 @@ function exitCodeOf(value: unknown): number {
   return typeof value === "number" && value < 0
     ? -countOf(-value, UINT32_MAX)
     : countOf(value, UINT32_MAX);
-}
-
-function portOf(value: unknown): PortConfig | null {
-  const fields = fieldsOf(value);
-  const Protocol = PORT_PROTOCOL.values.find(protocol => protocol === fields["Protocol"]);
-  const TargetPort = countOf(fields["TargetPort"], PORT_MAX);
-  if (Protocol === undefined || TargetPort === 0) return null;
-  const PublishedPort = countOf(fields["PublishedPort"], PORT_MAX);
-  return { Protocol, TargetPort, PublishedPort, PublishMode: "host" };
-}
-
-export function readNodeDescription(value: unknown): NodeDescription {
-  const fields = fieldsOf(value);
-  const resources = fieldsOf(fields["resources"]);
-  const version = boundedText(fields["version"], ID_MAX_BYTES);
-  return {
-    ...(minorOf(version) !== null && { version }),
-    hostname: boundedText(fields["hostname"]),
-    architecture: boundedText(fields["architecture"]),
-    os: boundedText(fields["os"]),
-    resources: {
-      nanoCpus: countOf(resources["nanoCpus"]),
-      memoryBytes: countOf(resources["memoryBytes"]),
-      generic: itemsOf(resources["generic"], MAX_ITEMS, genericResourceOf),
-    },
-    engineVersion: boundedText(fields["engineVersion"]),
-    engineLabels: textMapOf(fields["engineLabels"], MAX_ITEMS),
-    plugins: itemsOf(fields["plugins"], MAX_ITEMS, pluginOf),
-    ...networksOf(fields["networks"]),
-    ...driversOf(fields["globalVolumeDrivers"]),
-    ...previousAbilitiesIn(fields),
-    ...(Array.isArray(fields["missing"]) && {
-      missing: itemsOf(fields["missing"], MAX_ITEMS, item => boundedText(item) || null),
-    }),
-    ...(typeof fields["edge"] === "string" && { edge: boundedText(fields["edge"]) }),
-    ...(typeof fields["apiAddr"] === "string" && { apiAddr: boundedText(fields["apiAddr"]) }),
-    ...(typeof fields["listenAddr"] === "string" && {
-      listenAddr: boundedText(fields["listenAddr"]),
-    }),
-    ...(typeof fields["httpAddr"] === "string" && { httpAddr: boundedText(fields["httpAddr"]) }),
-    ...(typeof fields["certificatePem"] === "string" && {
-      certificatePem: boundedText(fields["certificatePem"], CERTIFICATE_MAX_BYTES),
-    }),
-    ...(fields["isEngineLost"] === true && { isEngineLost: true }),
-    ...(fields["isStopping"] === true && { isStopping: true }),
-    ...(fields["lacksHttp2"] === true && { lacksHttp2: true }),
-    ...(fields["needsReboot"] === true && { needsReboot: true }),
-    ...(fields["usesNftables"] === true && { usesNftables: true }),
-    ...(typeof fields["standbyLack"] === "string" && {
-      standbyLack: boundedText(fields["standbyLack"]),
-    }),
-    ...(typeof fields["pruneFault"] === "string" && {
-      pruneFault: boundedText(fields["pruneFault"]),
-    }),
-    ...(typeof fields["machine"] === "string" && {
-      machine: boundedText(fields["machine"], ID_MAX_BYTES),
-    }),
-    ...failedProbesOf(fields["failedProbes"]),
-    ...siteFaultsOf(fields["siteFaults"]),
-    ...overlayOf(fields["overlay"]),
-    ...diskOf(fields["disk"]),
-    ...decodeDiskHolders(fields["diskHolders"]),
-    ...(countOf(fields["roomRequest"]) > 0 && { roomRequest: countOf(fields["roomRequest"]) }),
-    ...decodePoolUse(fields["pool"]),
-    ...decodeStrayContainers(fields),
-  };
-}
-
-function failedProbesOf(value: unknown): Pick<NodeDescription, "failedProbes"> {
-  const fields = fieldsOf(value);
-  const names = PROBED.filter(name => typeof fields[name] === "string");
-  if (names.length === 0) return {};
-  return { failedProbes: Object.fromEntries(names.map(name => [name, boundedText(fields[name])])) };
-}
-
-function diskOf(value: unknown): Pick<NodeDescription, "disk"> {
-  const fields = fieldsOf(value);
-  const [totalBytes, totalInodes] = [countOf(fields["totalBytes"]), countOf(fields["totalInodes"])];
-  const freeBytes = Math.min(totalBytes, countOf(fields["freeBytes"]));
-  const freeInodes = Math.min(totalInodes, countOf(fields["freeInodes"]));
-  return totalBytes === 0 ? {} : { disk: { totalBytes, freeBytes, totalInodes, freeInodes } };
-}
-
-function siteFaultsOf(value: unknown): Pick<NodeDescription, "siteFaults"> {
-  const faults = Object.entries(textMapOf(value, MAX_ITEMS)).flatMap(([site, text]) => {
-    const fault = SITE_FAULTS.find(known => known === text);
-    return fault === undefined ? [] : [[site, fault] as const];
-  });
-  return faults.length === 0 ? {} : { siteFaults: Object.fromEntries(faults) };
-}
-
-function networksOf(value: unknown): { readonly networks?: readonly string[] } {
-  if (value === undefined) return {};
-  const cidrs = itemsOf(value, MAX_HOST_NETWORKS, item =>
-    parseCidr(boundedText(item)) === null ? null : boundedText(item),
-  );
-  return { networks: cidrs };
-}
-
-function driversOf(value: unknown): Pick<NodeDescription, "globalVolumeDrivers"> {
-  const drivers = itemsOf(value, MAX_ITEMS, item => boundedText(item) || null);
-  return drivers.length === 0 ? {} : { globalVolumeDrivers: drivers };
-}
-
-function pluginOf(value: unknown): NodeDescription["plugins"][number] | null {
-  const fields = fieldsOf(value);
-  const [type, name] = [boundedText(fields["type"]), boundedText(fields["name"])];
-  return type === "" || name === "" ? null : { type, name };
 }
 
 function genericResourceOf(value: unknown): GenericResourceSpec | null {
@@ -206,45 +167,25 @@ function genericResourceOf(value: unknown): GenericResourceSpec | null {
     : { NamedResourceSpec: { Kind, Value: boundedText(named["Value"]) } };
 }
 
-/** Decodes the overlay part. Drops a malformed address or key, because other nodes use them in commands. */
-function overlayOf(value: unknown): { readonly overlay?: OverlayCapability } {
-  if (typeof value !== "object" || value === null) return {};
+function failedProbesOf(value: unknown): NodeDescription["failedProbes"] {
   const fields = fieldsOf(value);
-  const addr = boundedText(fields["addr"]);
-  const publicKey = boundedText(fields["publicKey"]);
-  return {
-    overlay: {
-      addr: parseIp(addr) === null ? "" : addr,
-      publicKey: WIREGUARD_KEY.test(publicKey) ? publicKey : "",
-      ...(fields["translated"] === true && { translated: true }),
-      ...(Array.isArray(fields["ownAddrs"]) && {
-        ownAddrs: itemsOf(fields["ownAddrs"], MAX_OWN_ADDRS, item =>
-          canonicalIp(boundedText(item)),
-        ),
-      }),
-      ...(fields["ipv6"] === true && { ipv6: true }),
-      ...meshOf(fields),
-      problem: boundedText(fields["problem"]),
-    },
-  };
+  const failed = PROBED.filter(probe => typeof fields[probe] === "string");
+  if (failed.length === 0) return undefined;
+  return Object.fromEntries(failed.map(probe => [probe, boundedText(fields[probe])]));
 }
 
-/** Decodes how far the node is with the rotation of its WireGuard keys. */
-function meshOf(fields: Fields): Partial<OverlayCapability> {
-  const meshProblem = boundedText(fields["meshProblem"]);
-  const meshKeys = itemsOf(fields["meshKeys"], MAX_MESH_KEYS, meshKeyOf);
-  const lagging = itemsOf(fields["lagging"], MESH_LAGGING_MAX, id => boundedText(id, ID_MAX_BYTES));
-  return {
-    ...(meshProblem !== "" && { meshProblem }),
-    ...(fields["changesKeys"] === true && { changesKeys: true }),
-    ...(meshKeys.length > 0 && { meshKeys }),
-    ...(lagging.length > 0 && { lagging }),
-  };
+function siteFaultsOf(value: unknown): NodeDescription["siteFaults"] {
+  const faults = Object.entries(textMapOf(value, MAX_ITEMS)).flatMap(([site, text]) => {
+    const fault = SITE_FAULTS.find(known => known === text);
+    return fault === undefined ? [] : [[site, fault] as const];
+  });
+  return faults.length === 0 ? undefined : Object.fromEntries(faults);
 }
 
-function meshKeyOf(value: unknown): MeshKey | null {
+function diskOf(value: unknown): NodeDescription["disk"] {
   const fields = fieldsOf(value);
-  const generation = countOf(fields["generation"]);
-  const publicKey = boundedText(fields["publicKey"]);
-  return generation > 0 && WIREGUARD_KEY.test(publicKey) ? { generation, publicKey } : null;
+  const [totalBytes, totalInodes] = [countOf(fields["totalBytes"]), countOf(fields["totalInodes"])];
+  const freeBytes = Math.min(totalBytes, countOf(fields["freeBytes"]));
+  const freeInodes = Math.min(totalInodes, countOf(fields["freeInodes"]));
+  return totalBytes === 0 ? undefined : { totalBytes, freeBytes, totalInodes, freeInodes };
 }

@@ -1,4 +1,4 @@
-import { boundedText, countOf, fieldsOf, itemsOf } from "../api/untrusted.ts";
+import * as json from "../api/decoders.ts";
 
 /** What takes up the space on a node's disk. A node reports this while the disk is almost full. */
 
@@ -18,27 +18,16 @@ const KINDS = [
 export const VOLUMES_NAMED_MAX = 6;
 
 /** One large volume, or the total of one kind of data of Docker or swarmd. */
-export interface DiskHolder {
-  readonly kind: (typeof KINDS)[number];
+export interface DiskHolder extends json.Decoded<typeof decodeHolder> {}
+const decodeHolder = json.object({
+  kind: json.required(json.oneOf(KINDS)),
   /** The name of a volume. Empty for a total. */
-  readonly name: string;
-  readonly bytes: number;
-}
+  name: json.text(),
+  bytes: json.count(),
+});
 
-export function decodeDiskHolders(value: unknown): {
-  readonly diskHolders?: readonly DiskHolder[];
-} {
-  const diskHolders = itemsOf(
-    value,
-    KINDS.length + VOLUMES_NAMED_MAX,
-    (item): DiskHolder | null => {
-      const fields = fieldsOf(item);
-      const kind = KINDS.find(known => known === fields["kind"]);
-      const name = boundedText(fields["name"]);
-      // Validates the name, because it becomes part of a command that users paste.
-      if (kind === undefined || !/^(\w[\w.-]*)?$/.test(name)) return null;
-      return { kind, name, bytes: countOf(fields["bytes"]) };
-    },
-  );
-  return diskHolders.length === 0 ? {} : { diskHolders };
-}
+export const decodeDiskHolders = json.list(
+  KINDS.length + VOLUMES_NAMED_MAX,
+  // Validates the name, because it becomes part of a command that users paste.
+  json.where(decodeHolder, holder => holder !== null && /^(\w[\w.-]*)?$/.test(holder.name)),
+);

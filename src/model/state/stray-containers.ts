@@ -26,13 +26,13 @@ const decodeOldContainer = json.object({
 });
 
 /** The fields of a node's description. Empty lists are absent. */
-export interface StrayContainers extends json.Decoded<typeof decodeStrayContainers> {}
-export const decodeStrayContainers = json.object({
+export interface StrayContainers extends json.ObjectOf<typeof STRAY_CONTAINERS> {}
+export const STRAY_CONTAINERS = {
   rivals: json.nonEmpty(json.list(STRAYS_MAX, decodeRival)),
   oldContainers: json.nonEmpty(json.list(STRAYS_MAX, decodeOldContainer)),
   /** The volumes that were copied from directories of docker compose, which this host still has. */
   copiedVolumes: json.nonEmpty(json.list(STRAYS_MAX, engineName)),
-});
+};
 
 const SUFFIX_CHARS = 6;
 

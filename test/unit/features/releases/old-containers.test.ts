@@ -1,8 +1,9 @@
 import t from "tap";
 import { strayProblems } from "../../../../src/features/volumes/core/stray-problems.ts";
+import * as json from "../../../../src/model/api/decoders.ts";
 import type { ComposeContainer } from "../../../../src/model/node/compose-mounts.ts";
 import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
-import { decodeStrayContainers } from "../../../../src/model/state/stray-containers.ts";
+import { STRAY_CONTAINERS } from "../../../../src/model/state/stray-containers.ts";
 import { ProjectCluster } from "../../../support/project-cluster.ts";
 
 const SERVICES = { db: { volume: "shop_data" }, web: {} };
@@ -99,7 +100,7 @@ t.test("no service is created while its old container may start again", async t 
 t.test("status has the reported containers of the cluster's services", async t => {
   const cluster = new ProjectCluster();
   await cluster.up(SERVICES);
-  const reported = decodeStrayContainers({
+  const reported = json.object(STRAY_CONTAINERS)({
     oldContainers: [
       { id: "1", name: "shop-db-1", service: "shop_db", harm: "runs" },
       { id: "2", name: "shop-web-1", service: "shop_web", harm: "starts by itself" },

@@ -1,3 +1,4 @@
+import { fail } from "node:assert/strict";
 import t from "tap";
 import { RngIdSource } from "../../../../src/base/ids.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
@@ -67,7 +68,9 @@ function rig() {
     sweep: () => drive(clock, leftovers.step(signal)),
     pass: (minutes: number) => clock.advance(minutes * MS_PER_MINUTE),
     report: (nodeId: string, pool: Partial<PoolUse>) =>
-      scene.describe(nodeId, decodePoolUse({ ...POOL, ...pool })),
+      scene.describe(nodeId, {
+        pool: decodePoolUse({ ...POOL, ...pool }) ?? fail("the pool is invalid"),
+      }),
     moves: () => store.view.table("moves").unordered(),
     problems: () =>
       poolProblems(store.view).map(({ level, text, detail }) => `${level}: ${text}: ${detail}`),
