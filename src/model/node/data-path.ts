@@ -49,6 +49,7 @@ export interface LinkProbe extends Pick<ProbePlan, "managers" | "dataPathPort" |
   readonly mtus?: { readonly plain: number; readonly sealed: number };
 }
 
+/** A node may be compromised, so the lists and texts of its answers are cut. */
 const MAX_ROWS = 1_024;
 const MAX_TEXT_BYTES = 1_024;
 const text = json.text(MAX_TEXT_BYTES);

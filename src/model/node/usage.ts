@@ -58,6 +58,7 @@ export interface MetricSource {
 export interface TaskMetric extends json.Decoded<typeof decodeTaskMetric> {}
 export const decodeTaskMetric = json.object({
   taskId: json.text(),
+  /** The item is left out if this is negative or not a number. */
   value: json.required(amountOf, value => amountOf(value) === value),
 });
 
