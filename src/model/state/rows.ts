@@ -262,7 +262,7 @@ export interface UpdateStatus {
   readonly message: string;
   /** Present if the spec has changed while the update continued. Read it with `firstVersionOfUpdate`. */
   readonly firstVersion?: number;
-  /** Set if a failed update has started this rollback, and not a user. Read it with `isAutomaticRollback`. */
+  /** Set if a failed update has started this rollback, and not a user. */
   readonly isAutomatic?: true;
   /**
    * Set while only one task has the new version, and the others wait for its result

@@ -1,4 +1,4 @@
-import type { Service, UpdateStatus } from "./rows.ts";
+import type { Service } from "./rows.ts";
 import { isWaitReason } from "./wait-reasons.ts";
 
 /**
@@ -44,12 +44,6 @@ export function pausedText(what: "update" | "rollback", reason: string): string 
 
 export function rolledBackText(reason: string): string {
   return `${ROLLED_BACK} due to ${reason}`;
-}
-
-/** Whether the failure action of an update has started this rollback. */
-export function isAutomaticRollback({ isAutomatic, message }: UpdateStatus): boolean {
-  // STORED(0.6): its leader has stored only the text.
-  return isAutomatic ?? message.replace(/^rollback completed; /, "").startsWith(ROLLED_BACK);
 }
 
 /**

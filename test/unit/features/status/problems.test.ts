@@ -391,13 +391,20 @@ t.test("a run holds up its schedule from the first skipped time until it ends", 
 });
 
 t.test("updates, runs and data", async t => {
-  const linesOf = (state: "paused" | "rollback_completed", message: string): readonly string[] =>
-    new Cluster({ updateStatus: { state, message, startedAtMs: 0, completedAtMs: 0 } })
+  const linesOf = (
+    state: "paused" | "rollback_completed",
+    message: string,
+    more = {},
+  ): readonly string[] =>
+    new Cluster({ updateStatus: { state, message, startedAtMs: 0, completedAtMs: 0, ...more } })
       .add()
       .lines();
   t.same(linesOf("paused", "why"), ["urgent: The update of web is paused: why"]);
   const automatic = completedText("rollback", rolledBackText("a crash"));
-  t.match(linesOf("rollback_completed", automatic), exactly([/was rolled back: .*a crash$/]));
+  t.match(
+    linesOf("rollback_completed", automatic, { isAutomatic: true }),
+    exactly([/was rolled back: .*a crash$/]),
+  );
   t.same(
     linesOf("rollback_completed", completedText("rollback", "manually requested rollback")),
     [],

@@ -7,7 +7,7 @@ import { readService } from "../../../../model/service/read-service.ts";
 import type { Service } from "../../../../model/state/rows.ts";
 import { compareByAge } from "../../../../model/state/task-age.ts";
 import { isWanted } from "../../../../model/state/task-state.ts";
-import { isAutomaticRollback, updateText } from "../../../../model/state/update-text.ts";
+import { updateText } from "../../../../model/state/update-text.ts";
 import type { StateView } from "../../../../model/state/view.ts";
 import { timeOfDay } from "../../../../model/text/durations.ts";
 import { failedInitOf, failedInitText } from "../../../../model/volumes/failed-init.ts";
@@ -46,7 +46,7 @@ function failedUpdate({ spec, updateStatus }: Service): Finding | null {
   if (updateStatus === null) return null;
   const { state, message } = updateStatus;
   const isPaused = state === "paused" || state === "rollback_paused";
-  if (!isPaused && !isAutomaticRollback(updateStatus)) return null;
+  if (!isPaused && !updateStatus.isAutomatic) return null;
   const what = state === "rollback_paused" ? "rollback" : "update";
   return {
     kind: "update",
