@@ -69,7 +69,8 @@ async function stateOf(fixture: Unpacked, manager: StoredHost): Promise<StateVie
 async function checkMigrated(t: Test, fixture: Unpacked, manager: StoredHost): Promise<void> {
   const view = await until("the leader has run all migrations", async () => {
     const present = await stateOf(fixture, manager);
-    return present.table("cluster").unordered()[0]?.lastMigration === ROW_STEPS.length && present;
+    const [cluster] = present.table("cluster").all();
+    return cluster?.lastMigration === ROW_STEPS.length ? present : null;
   });
   const left = ROW_STEPS.flatMap(step => step.changes(view));
   t.strictSame(left, [], "no row is left in an old form");

@@ -35,12 +35,12 @@ function storeWith(rows: readonly Change[], clock = new VirtualClock()): MemoryS
   return store;
 }
 
-/** The rows, without what depends on when they were written. */
+/** The rows, without what depends on when and by which store they were written. */
 function contentOf(view: StateView): unknown {
   return TABLE_NAMES.filter(name => name !== "members").map(name =>
     [...view.table(name).all()].map(row => {
       const times = { createdAtMs: 0, updatedAtMs: 0, runningSinceMs: 0, endedAtMs: 0 };
-      return { ...row, ...times, version: 0 };
+      return { ...row, ...times, version: 0, stateFeatures: [] };
     }),
   );
 }
