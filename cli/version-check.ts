@@ -58,7 +58,7 @@ export function versionFault(versions: Versions | null): CliError | null {
   if (cluster === OWN_VERSION) return null;
   return refusal(
     `the cluster's version is still ${cluster}`,
-    "Upgrade the nodes that `swarmd node ls` shows with an older release: `swarmd upgrade`. " +
-      "Remove those that are lost. After an upgrade or a restore, try again in a moment",
+    "Finish the upgrade with `swarmd upgrade`, and remove lost managers (`swarmd node ls`). " +
+      "Right after an upgrade or a restore, try again in a moment",
   );
 }

@@ -25,7 +25,7 @@ export interface UpgradeOptions {
   readonly isSure: boolean;
 }
 
-const UNFINISHED = `Most commands work only when all nodes run ${OWN_VERSION}: see swarmd node ls`;
+const UNFINISHED = `Most commands work only when all nodes run ${OWN_VERSION}: see swarmd upgrade --dry-run`;
 
 /** `swarmd upgrade`. Unlike `swarmd up --upgrade`, it adds no host and changes no role. */
 export async function upgrade(

@@ -125,7 +125,7 @@ t.test("from an older release, all hosts together", { skip }, async t => {
   // The repeated command asks for the key at a terminal.
   const typed = ["script", "-qec", [program, ...upgrade].join(" "), "/dev/null"];
   const again = await lab.onLaptop(typed, { input: key, timeoutMs: TIMEOUT_MS });
-  t.match(again, { code: 0, stdout: /Containers keep running.*Upgraded/s }, again.stdout);
+  t.match(again, { code: 0, stdout: /Containers keep running.*Upgraded/s });
   t.match(await swarmd("network", "create", "new"), { code: 0 });
   t.equal(await armedHome(), home, "the standby is armed again, and has not failed over");
   t.strictSame([await containers(), await sockets()], before);
