@@ -164,7 +164,7 @@ function statusOf(
 
 function shownStatus(asked: Asked, status: StackStatus): StackStatus {
   const { release, services, runningJobs: jobs, outdatedTasks } = status;
-  const shown = (specs: readonly NamedSpec[] = []): readonly NamedSpec[] =>
+  const shown = (specs: readonly NamedSpec[]): readonly NamedSpec[] =>
     specs.filter(spec => sees(asked, spec.Name)).map(spec => shownSpec(asked, spec));
   return {
     outdatedTasks,
