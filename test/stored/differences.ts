@@ -20,6 +20,8 @@ const NOT_STORED: readonly RegExp[] = [
   /\/receivers \.\d+\.(failure|open)\b/,
   // An ability of the node that answers.
   /\/paths \.\d+\.facts\.knowsCode$/,
+  // An ability of the leader.
+  /\/stacks\/\S+ \.stopsInOrder$/,
 ];
 
 /** Numbers that may have risen: the test uses the key and the site, and rounds went on until the end. */
