@@ -46,7 +46,14 @@ function roundsOf(name: string, from: PoolDisk, to: PoolDisk): () => Promise<str
     count += 1;
     const job = { id: "job", standbyId: name, round: `r${count}` };
     const [sender, receiver] = [new Snapshots(from.deps), new Snapshots(to.deps)];
-    const send = { ...job, action: "send-round", names: [name], parent, isLast: false } as const;
+    const send = {
+      ...job,
+      action: "send-round",
+      names: [name],
+      parent,
+      recorded: "",
+      isLast: false,
+    } as const;
     const [, received] = await Promise.allSettled([
       sender.transfer(send, near, NEVER),
       receiver

@@ -175,7 +175,7 @@ const KINDS = {
      * Whether a host that shuts down should wait until the leader has sent its last writes to the
      * standby.
      */
-    readonly wantsLast?: boolean;
+    readonly wantsLast: boolean;
   }>()({
     timeoutMs: 5_000,
     decode: decodeGateReport,
@@ -234,7 +234,7 @@ const KINDS = {
     readonly project: string;
     readonly paths: readonly string[];
     /** STORED(0.6): the ids of tasks whose anonymous volumes count too (`mayHaveUnkeptVolumes`). */
-    readonly tasks?: readonly string[];
+    readonly tasks: readonly string[];
   }>()({
     timeoutMs: 10_000,
     decode: json.object({ mounts: json.list(COMPOSE_MOUNTS_MAX, decodeComposeMount) }),

@@ -104,7 +104,7 @@ export type RoundJob = {
       /** An earlier round that both nodes have, or empty. */
       readonly parent: string;
       /** The last committed round. The sender keeps it, as a base in case it becomes the standby again. */
-      readonly recorded?: string;
+      readonly recorded: string;
       /** Whether this is the last round, during which no container may run on the volumes. */
       readonly isLast: boolean;
     }

@@ -49,7 +49,7 @@ export class ComposeMounts {
    * anonymous volumes of `tasks`. Mounts without data are left out, except for those of tasks.
    */
   async answer(
-    { project, paths, tasks = [] }: Question<"compose-mounts">,
+    { project, paths, tasks }: Question<"compose-mounts">,
     signal: AbortSignal,
   ): Promise<AnswerTo<"compose-mounts">> {
     const present: ComposeMount[] = [];
