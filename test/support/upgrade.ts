@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -185,7 +185,8 @@ async function mixedCluster(t: Test, host: LabHost, old: LabHost): Promise<void>
     isDeepStrictEqual(await oldHostsIn(host), [old.name]),
   );
   t.equal(await versionOf(host), PREVIOUS_VERSION);
-  const create = "service create -d --name closed --label swarmd.internal=true swarmd/app:1";
+  const create =
+    "service create -d -p 80 --label swarmd.publish.address=:80=127.0.0.1 swarmd/app:1";
   await t.rejects(host.swarmDocker(create.split(" ")), /node m3 runs an older swarmd/);
 }
 
@@ -322,10 +323,12 @@ async function lateHosts(t: Test, lab: Lab, released: string): Promise<void> {
   startAs(released);
   await upgrade(lab, w1);
   await m3.stop();
-  const paths = ["--socket", m3.socketPath, "--docker-host", m3.dockerSocketPath];
-  const manager = await swarmd(m3, ["daemon", "--data-dir", m3.paths.data, ...paths]);
-  t.equal(manager.code, 3, "the old manager stops");
-  t.match(words(manager.stderr), `holds "swarmd ${OWN_VERSION}"`);
+  const flags = `--data-dir ${m3.paths.data} --socket ${m3.socketPath} --docker-host ${m3.dockerSocketPath}`;
+  // The output goes to a file, because the stand-in that the daemon leaves behind would keep a pipe open.
+  const log = join(lab.dir, "old-manager.log");
+  const { code } = await m3.tryExec(["sh", "-c", `swarmd daemon ${flags} >${log} 2>&1`]);
+  t.equal(code, 3, "the old manager stops");
+  t.match(words(await readFile(log, "utf8")), `holds "swarmd ${OWN_VERSION}"`);
   startAs(PRESENT);
   await upgrade(lab, m3);
   t.strictSame(await oldHostsIn(m1), ["w1"]);
