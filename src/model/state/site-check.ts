@@ -32,10 +32,7 @@ export const NO_ANSWER = 0;
 
 /** A pseudo status, as in nginx: the server accepted the request, and closed the connection. */
 export const CLOSED = 444;
-/**
- * A pseudo status: the redirects never end. COMPAT(0.6): its leader takes every number above 505 for an
- * error.
- */
+/** A pseudo status: the redirects never end. */
 export const REDIRECT_LOOP = 1_000;
 /** A pseudo status: the real one is 200, but the page has a fatal error of PHP. */
 export const PHP_ERROR = 1_001;
@@ -54,7 +51,7 @@ export const NOT_FOUND_ADVICE =
 /** What a task has answered to a check. */
 export interface SiteAnswer {
   readonly status: number;
-  /** The target of a redirect that leaves the site. COMPAT(0.7): its nodes do not tell. */
+  /** The target of a redirect that leaves the site. */
   readonly location?: string;
 }
 
@@ -152,7 +149,7 @@ export function showsLockout(
 export interface ReleaseSites {
   /** The routes that answered when the release began. */
   readonly answered: readonly string[];
-  /** The routes whose last answer was 2xx. COMPAT(0.6): absent. */
+  /** The routes whose last answer was 2xx. STORED(0.6): absent. */
   readonly succeeded?: readonly string[];
   /** The share of errors that visitors got before it, by the name of the service. */
   readonly errorShares: Readonly<Record<string, number>>;

@@ -2,6 +2,8 @@ import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { PRODUCT_VERSION } from "../../../src/base/version.ts";
 import { createServiceChanges } from "../../../src/control/core/services/service-rows.ts";
+import { joinRequestOf } from "../../../src/daemon/group/announcement.ts";
+import { membershipHandlers } from "../../../src/daemon/group/group-service.ts";
 import { versionProblem } from "../../../src/features/status/core/problems/versions.ts";
 import { readNodeDescription } from "../../../src/model/node/node-report.ts";
 import { PREVIOUS_ABILITIES } from "../../../src/model/previous-release/abilities.ts";
@@ -207,6 +209,27 @@ t.test("a manager joins only if its release fits", async t => {
   t.throws(() => gate.admit("0.8"), /too old/, "the new version may be in the log already");
   t.throws(() => gate.admit("0.11"), /too new for the cluster/);
   t.doesNotThrow(() => gate.admit("0.10"));
+});
+
+t.test("the leader tells the release of a joining manager from its request", async t => {
+  const group = new Group({ m1: "own", w1: "own" });
+  const spec = { Role: "manager", Availability: "active" } as const;
+  group.put({ op: "patch", table: "nodes", id: "w1", fields: { spec } });
+  const raft = { status: () => ({ role: "leader" }), addMember: async () => undefined };
+  const clients = { unary: async () => ({ raftId: 2 }) };
+  const { store } = group;
+  const handlers = membershipHandlers({ raft, clients, store, gate: store.gate } as never);
+  const own = joinRequestOf({ raftId: 2, advertiseAddr: "w1:2377" });
+  const join = async (request: typeof own): Promise<unknown> =>
+    handlers.join(request, { peer: { nodeId: "w1" }, signal } as never);
+  const older = { ...own, version: "", stateFeatures: PREVIOUS_FEATURES.slice(1) };
+  await t.rejects(join(older), /\(0.7 or older\) is too old/);
+  await join(own);
+  t.strictSame(group.node("w1").stateFeatures, PREVIOUS_FEATURES, "for a next leader of 0.8");
+  await t.resolves(join({ ...own, version: "" }));
+  await group.settled();
+  await t.rejects(join({ ...own, version: "" }), /\(0.8\) is too old for the cluster \(0.9\)/);
+  await t.resolves(join(own));
 });
 
 t.test("what is new waits for the cluster's version", async t => {
