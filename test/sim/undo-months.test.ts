@@ -45,8 +45,8 @@ const MUTANTS: Readonly<Record<string, readonly [Rule, ...Edit[]]>> = {
     "code and data fit",
     {
       file: "src/features/releases/ops/restore-notes.ts",
-      from: 'Type === "image"',
-      to: 'Type !== "volume"',
+      from: "[...paths, ...places]",
+      to: "places",
     },
   ],
   "a stopped service has one slot": [
