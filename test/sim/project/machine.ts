@@ -147,6 +147,7 @@ export class Machine implements DaemonParts {
       "protect-volumes": async () => ({}),
       ...bucket.answers,
       "compose-containers": async () => ({ containers: [] }),
+      "compose-mounts": async () => ({ mounts: [] }),
       "get-image": async ({ image }) => ({ lack: this.lacksImage(image) ? "not found" : "" }),
       "site-answers": (question, signal) => agent.siteAnswers(question, signal),
       "edge-traffic": async () => ({ sites: [] }),
