@@ -42,7 +42,7 @@ export async function opendir(path: string) {
   const entries = isEmpty ? [] : [{ name: "records", isDirectory: () => false }];
   return Object.assign(entries, {
     read: async () => entries[0] ?? null,
-    close: async () => undefined,
+    [Symbol.asyncDispose]: async () => undefined,
   });
 }
 
