@@ -119,6 +119,8 @@ class Scene {
   readonly #rig: ControlRig;
   readonly #nodes: ReadonlyMap<string, VolumeNode>;
   readonly #ids = new RngIdSource(new SeededRng(1));
+  /** The source of each copy, by the id of its job. `#deliver` copies the data in its place. */
+  readonly #senders = new Map<string, string>();
   /** What nodes are working on. */
   readonly #busy = new Set<Promise<unknown>>();
   readonly #answers = new Map<string, string>();
@@ -219,10 +221,13 @@ class Scene {
   #deliver(nodeId: string, question: NodeQuestion): Promise<object> {
     if (question.kind === "relay-volume" && question.to.job.action === "receive") {
       const { id, stageId } = question.to.job;
+      this.#senders.set(id, question.from.nodeId);
       return this.onNode(question.to.nodeId, node =>
         node.fill(stageId, name, this.#read(question.from.nodeId), id),
       );
     }
+    if (question.kind === "volume-job" && this.#senders.get(question.id) === nodeId)
+      return Promise.resolve({ state: "done", startedAtMs: 1 });
     return this.onNode(nodeId, node => {
       if (question.kind === "remove-volume") this.#onRemoval(nodeId);
       return node.answer(question);
