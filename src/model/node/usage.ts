@@ -11,7 +11,6 @@ const USAGE = {
   memoryBytes: amountOf,
 };
 
-export interface TaskUsage extends json.Decoded<typeof decodeTaskUsage> {}
 const decodeTaskUsage = json.object({
   taskId: json.required(json.nonEmpty(json.text())),
   ...USAGE,
@@ -55,7 +54,6 @@ export interface MetricSource {
 }
 
 /** A number that a task serves about its own load. */
-export interface TaskMetric extends json.Decoded<typeof decodeTaskMetric> {}
 export const decodeTaskMetric = json.object({
   taskId: json.text(),
   /** The item is left out if this is negative or not a number. */
