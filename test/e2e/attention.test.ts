@@ -138,7 +138,7 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
     }
     t.ok(leastMb >= IMAGE_MB, `at least ${leastMb} MB stayed free`);
     const left = (await images()).trim().split("\n");
-    t.same(
+    t.strictSame(
       [...own, "mine:1"].filter(name => !left.includes(name)),
       [],
       "images of users stay",
@@ -192,12 +192,12 @@ t.test("attention", { skip: labUnavailable() ?? programsUnavailable() ?? false }
     const isUrgent = () => heard().findLast(isOfDisk) === `urgent: ${DISK_IS_FULL}`;
     await until("the full disk is urgent", isUrgent, MESSAGE_TIMEOUT_MS);
     const ofDisk = heard().filter(isOfDisk);
-    t.same(
+    t.strictSame(
       ofDisk.filter((text, i) => text === ofDisk[i - 1]),
       [],
       "no state is sent twice",
     );
-    t.same(
+    t.strictSame(
       heard()
         .filter(text => !isOfDisk(text))
         .sort(),

@@ -126,8 +126,8 @@ t.test("bad input", { skip }, async t => {
       /^Swarm: inactive$/m,
       "after the refusal the host is in no cluster",
     );
-    t.same(await filesOf(w1), before.files, "the refused join leaves no file on the disk");
-    t.same(
+    t.strictSame(await filesOf(w1), before.files, "the refused join leaves no file on the disk");
+    t.strictSame(
       (await nodesOf(m1)).map(node => node.ID),
       before.nodes.map(node => node.ID),
     );
@@ -232,7 +232,7 @@ t.test("bad input", { skip }, async t => {
     await until(`${other.name} answers as a manager`, async () => {
       return (await must(other, "info", "--format", "{{.Swarm.ControlAvailable}}")) === "true\n";
     });
-    t.same((await nodesOf(left)).map(node => node.ID).sort(), ids.sort());
+    t.strictSame((await nodesOf(left)).map(node => node.ID).sort(), ids.sort());
   });
 
   await t.test("unusable data directories", t => checkDataDirs(t, lab));
@@ -364,7 +364,7 @@ async function checkServices(t: Test, m1: LabHost): Promise<void> {
     const result = await swarmd(m1, ["service", "update", "-d", ...flags, "solid"]);
     t.match(result, { code: 1, stderr: message }, `update ${flags.join(" ")}`);
   }
-  t.same(await list(), before, "nothing was made or changed");
+  t.strictSame(await list(), before, "nothing was made or changed");
   await must(m1, "service", "rm", "solid");
 }
 
@@ -417,8 +417,8 @@ async function checkRequests(t: Test, m1: LabHost): Promise<void> {
     const what = `${method} ${path} ${JSON.stringify(body) ?? ""}`;
     t.match(answer, { status, body: { message } }, what);
   }
-  t.same(await api(m1, "GET", "/services"), [], "nothing was made");
-  t.same(
+  t.strictSame(await api(m1, "GET", "/services"), [], "nothing was made");
+  t.strictSame(
     (await m1.request("GET", "/swarm")).body,
     swarm.body,
     "the refused requests leave the cluster's settings unchanged",
@@ -518,7 +518,7 @@ async function checkDataDirs(t: Test, lab: Lab): Promise<void> {
     );
   });
 
-  t.same(
+  t.strictSame(
     await disturbances(
       lab,
       before.filter(({ host }) => host !== "w1"),

@@ -235,7 +235,7 @@ t.test("backups of databases under load", { skip }, async t => {
     await w1.docker(["unpause", id]);
     const health = ["inspect", "-f", "{{.State.Health.Status}}", id];
     await until("a good check", async () => (await w1.docker(health)) === "healthy\n");
-    t.same(
+    t.strictSame(
       (await tasksOf(m1, "db")).map(({ Status }) => Status.State),
       ["running"],
     );

@@ -64,7 +64,11 @@ t.test("800 days", { skip }, async t => {
       await calendar.pass(STEP_DAYS);
       await catchUp();
     }
-    t.same(await disturbances(lab, services), [], `no container has stopped until day ${day}`);
+    t.strictSame(
+      await disturbances(lab, services),
+      [],
+      `no container has stopped until day ${day}`,
+    );
   };
 
   await liveUntil(168);
@@ -102,7 +106,7 @@ t.test("800 days", { skip }, async t => {
   t.equal(shop.renewals, 9, "the user's key was renewed each time");
   for (const volume of VOLUMES) {
     const days = await m1.swarmd(["exec", `${volume}.1`, "cat", "/data/days"]);
-    t.same(days.trim().split("\n").map(Number), [...written], `${volume} has all its data`);
+    t.strictSame(days.trim().split("\n").map(Number), [...written], `${volume} has all its data`);
   }
   await m1.swarmd(["bucket", "check"], PATIENT);
   await lab.down();

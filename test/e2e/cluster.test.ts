@@ -79,7 +79,7 @@ t.test("the members of a cluster", { skip }, async t => {
     t.match(version.Components.at(-1), { Name: "swarmd" });
     t.equal((await m1.request("GET", "/_ping")).headers["swarm"], "inactive");
     t.match(await m1.request("GET", "/swarm"), { status: 503 });
-    t.same(await healthOf(m1), {
+    t.strictSame(await healthOf(m1), {
       healthy: false,
       engine: true,
       reasons: ["this node is not part of a swarm: use swarmd init or swarmd join"],
@@ -90,14 +90,14 @@ t.test("the members of a cluster", { skip }, async t => {
     const printed = await must(m1, "init", "--advertise-addr", "eth0");
     t.match(printed, /^Swarm initialized: current node \([0-9a-z]{25}\) is now a manager\.\n/);
     t.match(printed, new RegExp(`^ {4}swarmd join --token ${TOKEN.source} 10.77.0.1:2377$`, "m"));
-    t.same(await rows(m1), ["m1 Ready Active Leader"]);
+    t.strictSame(await rows(m1), ["m1 Ready Active Leader"]);
     t.match(await swarmd(m1, ["init"]), { code: 1, stderr: ALREADY_IN });
     t.match(await join(m1, "worker"), { code: 1, stderr: ALREADY_IN });
     t.match(await swarmd(m1, ["leave"]), {
       code: 1,
       stderr: /Removing the last manager erases all current state of the swarm\. Use `--force`/,
     });
-    t.same(
+    t.strictSame(
       await rows(m1),
       ["m1 Ready Active Leader"],
       "refused joins leave the list of nodes unchanged",
@@ -192,7 +192,7 @@ t.test("the members of a cluster", { skip }, async t => {
       (await must(m1, "node", "ls", "--filter", `role=${name}`, "--format", "{{.Hostname}}"))
         .trim()
         .split("\n");
-    t.same(await role("worker"), ["w1", "w2"]);
+    t.strictSame(await role("worker"), ["w1", "w2"]);
     t.match(JSON.parse((await must(m1, "node", "ls", "--json")).split("\n")[0] ?? ""), {
       Hostname: "m1",
       Status: "Ready",
@@ -217,7 +217,7 @@ t.test("the members of a cluster", { skip }, async t => {
   await t.test("a node's labels and availability are changed", async t => {
     const add = ["--label-add", "zone=a", "--label-add", "ssd"];
     t.equal(await must(m1, "node", "update", ...add, "w1"), "w1\n");
-    t.same((await nodeOf(m1, "w1")).Spec.Labels, { zone: "a", ssd: "" });
+    t.strictSame((await nodeOf(m1, "w1")).Spec.Labels, { zone: "a", ssd: "" });
     t.match(await must(m1, "node", "ls", "--filter", "node.label=zone=a", "-q"), /^\w{25}\n$/);
     await must(m1, "node", "update", "--label-rm", "ssd", "--availability", "pause", "w1");
     t.match((await nodeOf(m1, "w1")).Spec, { Labels: { zone: "a" }, Availability: "pause" });
@@ -297,7 +297,7 @@ t.test("the members of a cluster", { skip }, async t => {
     await until("it is back", async () =>
       (await rows(witness)).includes(`${leader.name} Ready Active Reachable`),
     );
-    t.same(await disturbances(lab, before), [], "no container was stopped or restarted");
+    t.strictSame(await disturbances(lab, before), [], "no container was stopped or restarted");
     await must(witness, "service", "rm", "steady");
   });
 

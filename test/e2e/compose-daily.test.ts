@@ -89,9 +89,9 @@ t.test("the daily work on a compose project", { skip }, async t => {
     const first = await containers();
     await compose("restart");
     const second = await containers();
-    t.same([second.length, second.filter(name => first.includes(name))], [5, []]);
+    t.strictSame([second.length, second.filter(name => first.includes(name))], [5, []]);
     t.match(await compose("stop"), /Stopping web[\s\S]*Stopping db/);
-    t.same(await containers(), []);
+    t.strictSame(await containers(), []);
     t.match(await compose("ps"), /^db .* stopped$/m);
     t.notMatch((await inShop("status")).stdout, /shop_(?:web|agent|cache)\b/);
     t.match(await must(m1, "volume", "ls"), /shop_db +w1 .*In use/);

@@ -79,7 +79,7 @@ t.test("a project goes back as a whole", { skip }, async t => {
   const checkV1 = async (t: Test): Promise<void> => {
     t.match(await ask("rows"), /^v1 \d/);
     const [rows, files] = [await numbersOf("rows"), await numbersOf("files")];
-    t.same(
+    t.strictSame(
       rows.filter(row => !files.includes(row)),
       [],
       "each row has its file",
@@ -91,7 +91,7 @@ t.test("a project goes back as a whole", { skip }, async t => {
     const lost = acknowledged.filter(
       ({ record, atMs }) => atMs < releasedAtMs && !rows.includes(record),
     );
-    t.same(lost, [], "every order from before the release is there");
+    t.strictSame(lost, [], "every order from before the release is there");
   };
 
   await t.test("it asks, and one command brings back code, rows and files", async t => {
@@ -105,7 +105,7 @@ t.test("a project goes back as a whole", { skip }, async t => {
   await t.test("the same command undoes the undo", async t => {
     await compose("rollback --data --yes");
     t.match(await ask("rows"), /^v2 .*"orders" does not exist/);
-    t.same(await numbersOf("files"), filesOfV2);
+    t.strictSame(await numbersOf("files"), filesOfV2);
   });
 
   await t.test("no code meets the other's data if the leader loses power half-way", async t => {
@@ -133,7 +133,7 @@ t.test("a project goes back as a whole", { skip }, async t => {
     };
     await eventually(works, { what: "the site works", ...PATIENT });
     await undone;
-    t.same(
+    t.strictSame(
       [...answers].filter(one => one === "v1 no table" || one === "v2 rows"),
       [],
     );

@@ -145,7 +145,7 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     t.match(await compose("logs", "migrate"), /CREATE TABLE/);
     const before = await census(hosts);
     t.match(await compose("up"), /No changes/);
-    t.same(await disturbances(lab, before), []);
+    t.strictSame(await disturbances(lab, before), []);
   });
 
   await t.test("a second version comes without a failed request", async t => {
@@ -163,9 +163,9 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
     t.equal(load.failed, 0, load.errors.join(", "));
     const exports = await ci.docker(["events", since, "--until=0s", "--filter=event=save"]);
     t.equal(exports, "", "Docker has not exported the whole image");
-    t.same([...new Set(load.answers)], ["Shop, version 1", "Shop, version 2"]);
+    t.strictSame([...new Set(load.answers)], ["Shop, version 1", "Shop, version 2"]);
     t.match(await page("cgi-bin/settings"), /CHF/);
-    t.same(await disturbances(lab, database), []);
+    t.strictSame(await disturbances(lab, database), []);
   });
 
   await t.test("a bad version returns the whole stack, and its migration stays", async t => {
@@ -246,7 +246,7 @@ t.test("a compose project runs on the cluster", { skip }, async t => {
       compose(...slow, "up"),
     );
     t.equal(load.failed, 0, load.errors.join(", "));
-    t.same([...new Set(load.answers)], ["1", "2"]);
+    t.strictSame([...new Set(load.answers)], ["1", "2"]);
     await compose(...slow, "down");
   });
 

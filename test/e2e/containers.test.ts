@@ -104,14 +104,14 @@ t.test("containers on a worker, reached from a manager", { skip }, async t => {
     await untilRunning(asked, "app", 1);
     await worker.exec(["docker", "create", "--name", "standalone", "swarmd/app:1"]);
     const [app, web] = [`${asked.name} app.1 running`, "w1 web.1 running"];
-    t.same(await listed("--all"), [app, web]);
+    t.strictSame(await listed("--all"), [app, web]);
     for (const filter of ["name=web", "node=w1", "label=com.docker.swarm.service.name=web"]) {
-      t.same(await listed("--filter", filter), [web], filter);
+      t.strictSame(await listed("--filter", filter), [web], filter);
     }
-    t.same(await listed("--filter", "status=exited"), []);
-    t.same(await listed("--latest"), [app]);
+    t.strictSame(await listed("--filter", "status=exited"), []);
+    t.strictSame(await listed("--latest"), [app]);
     const webId = (await asked.exec([...allHosts, "ps", "-q", "--filter", "name=web"])).trim();
-    t.same(await listed("--filter", `since=${webId}`), [app]);
+    t.strictSame(await listed("--filter", `since=${webId}`), [app]);
     t.match(
       (await asked.tryExec([...allHosts, "ps", "-f", "colour=red"])).stderr,
       /invalid filter/i,
@@ -159,7 +159,7 @@ t.test("containers on a worker, reached from a manager", { skip }, async t => {
     await worker.poweroff();
     t.not(await shell.exitCode(), 0);
     t.match(shell.output, /lost the connection to the container: .*cannot reach node w1/);
-    t.same(await listed("--filter", "name=web"), ["w1 w1 unknown"], "a silent host is named");
+    t.strictSame(await listed("--filter", "name=web"), ["w1 w1 unknown"], "a silent host is named");
     t.not(await job.exitCode(), 0, "a one-off job does not wait for the host");
   });
 });

@@ -148,7 +148,7 @@ t.test("local volumes", { skip }, async t => {
       await errors("db"),
       `waits for node ${home.name} (drained), because it has volume shop_db`,
     );
-    t.same(await containers("db"), []);
+    t.strictSame(await containers("db"), []);
     await activate(home);
     await hostOf("db");
     await must(m1, "node", "drain", "--move-data", "--wait", home.name);
@@ -209,7 +209,7 @@ t.test("local volumes", { skip }, async t => {
     await must(first, "leave");
     await until("the entry is removed", () => must(m1, "node", "rm", first.name));
     await until("the reason", async () => (await errors("db")).includes(`${first.name} (removed)`));
-    t.same(await containers("db"), []);
+    t.strictSame(await containers("db"), []);
     const token = (await must(m1, "join-token", "-q", "worker")).trim();
     await must(first, "join", "--token", token, m1.addr);
     t.equal((await hostOf("db")).name, first.name);

@@ -45,7 +45,7 @@ t.test("PostgreSQL and Redis", { skip }, async t => {
   await untilRunning(m1, "shop_shop", 1);
 
   await t.test("the application starts after the migration", async t => {
-    t.same(await migrations(), ["complete"], "the migration has run once");
+    t.strictSame(await migrations(), ["complete"], "the migration has run once");
     await inside("db", ...SQL, "INSERT INTO orders (item) VALUES ('lamp')");
     t.equal(await inside("cache", "redis-cli", "SET", "basket", "lamp"), "OK");
     await until("metrics of the cache", async () => /^redis_up 1$/m.test(await metrics()));
@@ -70,6 +70,6 @@ t.test("PostgreSQL and Redis", { skip }, async t => {
     t.equal(await count, "lamp");
     t.equal(await until("the basket", () => inside("cache", "redis-cli", "GET", "basket")), "lamp");
     await until("metrics of the cache", async () => /^redis_up 1$/m.test(await metrics()));
-    t.same(await migrations(), ["complete"], "the migration was not repeated");
+    t.strictSame(await migrations(), ["complete"], "the migration was not repeated");
   });
 });

@@ -52,7 +52,7 @@ t.test("devices", { skip }, async t => {
     });
     const reason = (host: LabHost) =>
       `missing device on 1 node: ${PROBE} not found on ${host.name}`;
-    t.same(reasons, [reason(m1), reason(w2)]);
+    t.strictSame(reasons, [reason(m1), reason(w2)]);
     const running = await until("one runs", async () => (await runningOf(m1, "meter"))[0]);
     t.equal(running.NodeID, (await nodeOf(m1, "w1")).ID);
     t.match(await inside(w1, "meter", "stat", "-c", "%F", "/dev/p"), "character special file");

@@ -130,16 +130,16 @@ t.test("disks", { skip }, async t => {
     await isReadOnly();
     await m1.exec(["rm", fillerOf(m1)]);
     await until("it writes again", async () => (await write("after")).code === 0);
-    t.same(await disturbances(lab, before), []);
+    t.strictSame(await disturbances(lab, before), []);
     await m1.poweroff({ losesCache: true });
     await m1.poweron();
     const names = await must(m1, "secret", "ls", "--format", "{{.Name}}");
-    t.same(names.trim().split("\n").sort(), ["after", "before"]);
+    t.strictSame(names.trim().split("\n").sort(), ["after", "before"]);
   });
 
   await t.test("a node with a full disk leaves, and ends its tasks", async t => {
     await fill(w1);
     await must(w1, "leave");
-    t.same(await census([w1]), []);
+    t.strictSame(await census([w1]), []);
   });
 });

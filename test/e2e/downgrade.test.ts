@@ -56,7 +56,11 @@ for (const release of RELEASES.slice(-1)) {
     await t.rejects(restore, /the cluster's version is still 0\.8/);
     await restartAs(PRESENT, w1);
     await until("the project is restored", restore);
-    t.same(await inTasks(m1, "cat /data/word"), ["first", "first"], "with the old node's backup");
+    t.strictSame(
+      await inTasks(m1, "cat /data/word"),
+      ["first", "first"],
+      "with the old node's backup",
+    );
 
     await inTasks(m1, "echo newest >/data/word");
     for (const host of [m1, m2]) await must(host, "leave", "--force");
@@ -68,7 +72,7 @@ for (const release of RELEASES.slice(-1)) {
     for (const { ID } of oldEntries)
       await until("the old entry is removed", () => must(m1, "node", "rm", ID));
     await until("the copy is chosen", () => must(m1, "volume", "use", "m2/shop_db"));
-    t.same(await inTasks(m1, "cat /data/word"), ["newest", "newest"], "no write is lost");
+    t.strictSame(await inTasks(m1, "cat /data/word"), ["newest", "newest"], "no write is lost");
     await must(m1, "bucket", "resume");
     await must(m1, "bucket", "backup");
     t.match(await swarmd(m1, ["bucket", "check"]), { code: 0 }, "backups continue");

@@ -13,8 +13,8 @@ t.test("connections through the edge outlive failures of others", { skip }, asyn
   const lab = await startLab(t, "edge-connections", { managers: 3, workers: 0 });
   const say = (text: string): void => t.comment(text);
   const { lost, requests, open, sites } = await watchConnections(lab, { forMs: 0, seed: 1, say });
-  t.same(sites.faults, [], `${sites.answers} answers of sites that change`);
-  t.same(lost, [], `${requests} requests, ${open} open connections`);
+  t.strictSame(sites.faults, [], `${sites.answers} answers of sites that change`);
+  t.strictSame(lost, [], `${requests} requests, ${open} open connections`);
   t.ok(open > 0 && requests > 100, "there were visitors");
 
   const { addr } = lab.host("m1");

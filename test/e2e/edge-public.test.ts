@@ -156,7 +156,7 @@ t.test("a site on hosts with public addresses", { skip }, async t => {
       "m1 is back",
       async () => (await swarmd(m1, ["network", "rotate-keys"])).code === 0,
     );
-    t.same(
+    t.strictSame(
       new Set(await visitor.stop()),
       new Set(["200"]),
       "a restart and new keys lose no request",
@@ -184,7 +184,7 @@ t.test("a site on hosts with public addresses", { skip }, async t => {
     await answers(url, /^<h1>Back soon 503$/);
     await must(m1, "edge", "maintenance", SHOP, "off");
     await answers(url, served, "--user", "ann:secret");
-    t.same(await disturbances(lab, containers), [], "the task was never touched");
+    t.strictSame(await disturbances(lab, containers), [], "the task was never touched");
   });
 
   await t.test("a balancer is trusted, and learns of a drain", async t => {
@@ -224,7 +224,7 @@ t.test("a site on hosts with public addresses", { skip }, async t => {
     t.ok(Number(time) >= 0.3, `the delay exists: ${time} s through m1 to m3 and back`);
     for (let i = 0; i < SLOW_READS; i += 1) await m2.request("GET", "/nodes");
     t.ok(before !== null);
-    t.same(await elections(), before);
+    t.strictSame(await elections(), before);
     t.equal((await must(m1, "node", "ls")).match(/Ready/g)?.length, 3);
   });
 });

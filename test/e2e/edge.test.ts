@@ -124,7 +124,7 @@ t.test("a service at its host name", { skip }, async t => {
     );
     await leader.start();
     const answers = await visitor.stop();
-    t.same(
+    t.strictSame(
       answers.filter(code => code !== "200"),
       [],
       `all ${answers.length} requests succeed`,

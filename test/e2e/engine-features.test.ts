@@ -38,7 +38,7 @@ t.test("the Engine of a host", { skip }, async t => {
     await must(m1, "service", "scale", "-d", "web=2");
     const after = await untilRunning(m1, "web", 2);
     t.ok(after.some(({ ID }) => ID === tasks[0]?.ID));
-    t.same(await disturbances(lab, before), []);
+    t.strictSame(await disturbances(lab, before), []);
   });
 
   const FEATURES = [

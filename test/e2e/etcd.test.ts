@@ -101,7 +101,7 @@ t.test("an etcd cluster", { skip }, async t => {
     await writesGoOn();
     const tasks = await untilRunning(desk, SERVICE, 3);
     const images = tasks.map(({ Spec }) => Spec.ContainerSpec?.Image ?? "");
-    t.same(new Set(images), new Set(["etcd:2"]));
+    t.strictSame(new Set(images), new Set(["etcd:2"]));
   });
 
   await t.test("the member of a lost host starts again on another one", async () => {

@@ -62,7 +62,11 @@ t.test("faults", { skip }, async t => {
     await untilRunning(await leaderOf(lab), "web", REPLICAS);
   };
   const undisturbed = async (before: readonly Container[], what: string): Promise<void> => {
-    t.same(await disturbances(lab, before), [], `${what}: no container was stopped or restarted`);
+    t.strictSame(
+      await disturbances(lab, before),
+      [],
+      `${what}: no container was stopped or restarted`,
+    );
   };
 
   await must(m1, "update", "--dispatcher-heartbeat", PATIENT_HEARTBEAT);

@@ -256,7 +256,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   }
   await logIn(swarm);
   t.notMatch(await succeeds(...decided, "--dry-run"), /web:1 cannot be pulled/);
-  t.same(await onHosts("command -v swarmd"), ["", "", "", ""], "nothing was installed");
+  t.strictSame(await onHosts("command -v swarmd"), ["", "", "", ""], "nothing was installed");
 
   // Form and copy.
   const before = await allContainers();
@@ -273,7 +273,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   // The switch, at a terminal. Somebody changes a service while the command asks.
   const asking = start(["script", "-qec", [program, ...decided].join(" "), "/dev/null"]);
   await asking.says(/Switch now\?/);
-  t.same(await allContainers(), before, "no container has stopped so far");
+  t.strictSame(await allContainers(), before, "no container has stopped so far");
   t.equal(await get(`http://${worker.addr}:8080/page`), "a config\n", "and the old port answers");
   t.equal(await docker("service", "ls", "-q"), "", "because no service has taken a port");
   await swarm.docker("service", "update", "-d", "--label-add", "late=yes", "cache");
@@ -288,7 +288,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     code: 1,
     output: /Run the command again to continue, or add --back/,
   });
-  t.same(
+  t.strictSame(
     (await allContainers("label=swarmd.cluster.id")).flat(),
     [],
     "nothing starts while a host is silent",
@@ -300,7 +300,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   await killAt(/start the tasks of swarmd/, ...up);
   await killAt(/move container tool/, ...up);
   t.match(await succeeds(...up, "--yes"), /swarmd runs the services now/);
-  t.same(await objects(SWARMD), original, "swarmd has the same objects");
+  t.strictSame(await objects(SWARMD), original, "swarmd has the same objects");
   await checkData("after the switch");
   t.match(await succeeds(...up, "--yes"), /swarmd runs the services already/);
   t.match(
@@ -340,7 +340,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   const hashes = Object.values(SECRETS).map(value =>
     createHash("sha256").update(value).digest("hex"),
   );
-  t.same(
+  t.strictSame(
     (await docker("service", "logs", "--raw", "sums")).match(/^\w{64}/gm),
     hashes,
     "the secrets are whole",
@@ -350,13 +350,13 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   const found = await onHosts(
     `grep -rlF '${trace}' /var/lib/swarmd /var/log /tmp /root; journalctl | grep -F '${trace}'`,
   );
-  t.same(found, ["", "", "", ""], "and in no file or log");
+  t.strictSame(found, ["", "", "", ""], "and in no file or log");
 
   const running = await allContainers();
   await docker(...DEPLOY);
   const unchanged = await docker("stack", "ps", "-q", "-f", "desired-state=running", "shop");
   t.equal(unchanged.trim().split("\n").length, 7);
-  t.same(await allContainers(), running, "the old stack file restarts nothing");
+  t.strictSame(await allContainers(), running, "the old stack file restarts nothing");
   t.notMatch(
     await docker("service", "inspect", "-f", "{{.UpdateStatus}}", ...Object.keys(SHOP_REPLICAS)),
     /updating/,
@@ -366,7 +366,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   for (const name of ["shop_db", "shop_notes", "shop_shards"])
     await docker("service", "update", "-d", "--label-add", "swarmd.data=keep", name);
   const kept = await objects(SWARMD);
-  t.notSame(kept.services, original.services);
+  t.strictNotSame(kept.services, original.services);
   await killAt(/stop the tasks of swarmd/, ...up, "--back");
   t.match(await swarmd(...up, "--yes"), { code: 1, stderr: /add --back/ });
   await killAt(/start the tasks of the swarm/, ...up, "--back");
@@ -376,12 +376,12 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   // Swarm mode may count a task too many for a moment, such as 3/2.
   const isSettled = async () => isDeepStrictEqual((await objects([])).replicas, kept.replicas);
   await eventually(isSettled, { what: "the swarm has its replicas", ...SOON });
-  t.same(await objects([]), kept, "the swarm is as it was, and has the label");
+  t.strictSame(await objects([]), kept, "the swarm is as it was, and has the label");
   await checkData("after the return");
 
   // The second switch, a reboot, and the end.
   await succeeds(...decided, "--yes");
-  t.same(await objects(SWARMD), kept, "swarmd has the same objects again");
+  t.strictSame(await objects(SWARMD), kept, "swarmd has the same objects again");
   await checkData("after the second switch");
   await swarm.docker("service", "update", "-d", "--env-add", "LATE=1", "cache");
   const warned = async () =>
@@ -396,7 +396,7 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
     isDeepStrictEqual((await objects(SWARMD)).replicas, original.replicas);
   await eventually(isWhole, { what: "all services run after the reboot", ...SOON });
   const ofTasks = await allContainers("label=com.docker.swarm.task.id");
-  t.same(
+  t.strictSame(
     ofTasks,
     await allContainers("label=com.docker.swarm.task.id", "label=swarmd.cluster.id"),
     "no old task starts",
@@ -409,9 +409,12 @@ t.test("a running swarm is taken over", { skip, bail: true }, async t => {
   const last = await allContainers();
   await killAt(new RegExp(`${second.addr} +leave swarm mode`), ...up, "--finish");
   t.match(await succeeds(...up, "--finish", "--yes"), /The swarm has ended/);
-  t.same(await onHosts("docker info -f '{{.Swarm.LocalNodeState}}'"), Array(4).fill("inactive\n"));
-  t.same(await allContainers(), last, "the same containers run");
-  t.same(await objects(SWARMD), kept);
+  t.strictSame(
+    await onHosts("docker info -f '{{.Swarm.LocalNodeState}}'"),
+    Array(4).fill("inactive\n"),
+  );
+  t.strictSame(await allContainers(), last, "the same containers run");
+  t.strictSame(await objects(SWARMD), kept);
   starts = 0;
   await checkData("at the end");
   t.match(await get(`http://${first.addr}:30000/cgi-bin/index.cgi`), /v1/);

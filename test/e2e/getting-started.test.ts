@@ -235,5 +235,5 @@ t.test("getting started", { skip }, async t => {
   await sh(`curl -sSf http://${second.addr}/.well-known/swarmd/health`);
   await followTo("volume restore");
   t.ok((await visit(second)) > visits, "the site is back with its data");
-  t.same(blocks, [], "all blocks have run");
+  t.strictSame(blocks, [], "all blocks have run");
 });

@@ -50,7 +50,7 @@ t.test(
       },
       180_000,
     );
-    t.same(series.map(({ name, owner }) => `${name} ${owner}`).sort(), [
+    t.strictSame(series.map(({ name, owner }) => `${name} ${owner}`).sort(), [
       "m1 ",
       "shop.test shop_web",
       "shop_web shop_web",

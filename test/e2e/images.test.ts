@@ -106,7 +106,7 @@ t.test("an image that one manager has built", { skip }, async t => {
     const { code, stderr } = await builder.tryExec(command);
     t.equal(code, 0);
     t.match(stderr.trim(), /^manager m[23] has a copy of app:2: it survives a failure of m1$/);
-    t.same(await textsOf(lab, "web"), everywhere("first"));
+    t.strictSame(await textsOf(lab, "web"), everywhere("first"));
   });
 
   await t.test(
@@ -125,7 +125,7 @@ t.test("an image that one manager has built", { skip }, async t => {
       for (const host of lab.hosts()) await host.docker(["image", "prune", "--force"]);
       await must(builder, "service", "rollback", "web");
       await untilRunning(builder, "web", lab.hosts().length);
-      t.same(await textsOf(lab, "web"), everywhere("first"));
+      t.strictSame(await textsOf(lab, "web"), everywhere("first"));
     },
   );
   await t.test("sent from another machine's Docker, listed, and removed when unneeded", async t => {
@@ -222,7 +222,7 @@ t.test("an image that one manager has built", { skip }, async t => {
         t.match(await host.tryExec([program, ...update]), { code: 1, stderr });
       }
     }
-    t.same(await disturbances(lab, before), []);
+    t.strictSame(await disturbances(lab, before), []);
   });
 
   await t.test("containerd's store", { skip: unprepared }, async t => {
@@ -319,7 +319,7 @@ t.test("an image that one manager has built", { skip }, async t => {
       const ran = Object.entries(await textsOf(lab, owner.name, "/etc/hostname")).filter(
         ([, id]) => id,
       );
-      t.same(
+      t.strictSame(
         ran.map(([host]) => host),
         [owner.name],
       );
@@ -384,6 +384,6 @@ t.test("an image that one manager has built", { skip }, async t => {
     await until("the tasks say why", async () => (await folders()).length === full.length);
     const ofContainerd = (await folders()).filter(folder => folder.includes("containerd"));
     t.equal(ofContainerd.length, unprepared ? 0 : 1, "containerd's own folder counts");
-    t.same(await disturbances(lab, before), []);
+    t.strictSame(await disturbances(lab, before), []);
   });
 });

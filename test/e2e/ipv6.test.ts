@@ -54,7 +54,7 @@ t.test("IPv6", { skip }, async t => {
       m1.swarmDocker(["network", "create", "-d", "overlay", ...args, name]);
     await make("blue", "--ipv6", "--subnet", "10.30.0.0/24", "--subnet", "fd00:30::/64");
     await make("auto", "--ipv6", "--attachable");
-    t.same(await subnetsOf("blue"), ["10.30.0.0/24", "fd00:30::/64"]);
+    t.strictSame(await subnetsOf("blue"), ["10.30.0.0/24", "fd00:30::/64"]);
     const [, own = ""] = await subnetsOf("auto");
     t.match(own, /^fd[0-9a-f]{2}:.*::\/64$/);
     t.equal((await inspected("auto")).EnableIPv6, true);
@@ -92,7 +92,7 @@ t.test("IPv6", { skip }, async t => {
       task => (task as Attached).NetworksAttachments?.[0]?.Addresses?.[1] ?? [],
     );
     const real = await Promise.all([from, ...others].map(where => addressOf(where, "blue")));
-    t.same(stated.sort(), real.map(addr => `${addr}/64`).sort());
+    t.strictSame(stated.sort(), real.map(addr => `${addr}/64`).sort());
   });
 
   await t.test("a service has one name and addresses of both families", async t => {
@@ -107,8 +107,8 @@ t.test("IPv6", { skip }, async t => {
       const words = await must(m1, "network", "inspect", "-f", "{{.DataPath.inStep}}", "blue");
       return words.trim() === "true";
     });
-    t.same(await lookUp(from, "web"), [vips[1]]);
-    t.same((await lookUp(from, "tasks.web")).length, 3);
+    t.strictSame(await lookUp(from, "web"), [vips[1]]);
+    t.strictSame((await lookUp(from, "tasks.web")).length, 3);
     const answers = await rig.fetchEach(from, Array(30).fill(`http://[${vips[1]}]${PAGE}`));
     t.notOk(answers.includes("FAILED"), "the task reaches all tasks of its service, also itself");
     t.equal(new Set(answers.map(answer => answer.split(" ")[0])).size, 3, "all three tasks answer");
@@ -123,7 +123,7 @@ t.test("IPv6", { skip }, async t => {
     await serving("rr", 2);
     const tasks = await Promise.all((await containers("rr")).map(c => addressOf(c, "blue")));
     await until("dnsrr gives both", async () => (await lookUp(from, "rr")).length === 2);
-    t.same(await lookUp(from, "rr"), tasks.sort());
+    t.strictSame(await lookUp(from, "rr"), tasks.sort());
     await must(m1, "service", "rm", "rr");
   });
 
@@ -144,7 +144,7 @@ t.test("IPv6", { skip }, async t => {
         2,
         `both tasks answer at the port of ${host.name}`,
       );
-      t.same([...new Set(answers.map(text => text.split(" ")[2]))], [CLIENT]);
+      t.strictSame([...new Set(answers.map(text => text.split(" ")[2]))], [CLIENT]);
       t.equal(
         await askUdp(lab, host.addr6, 7007),
         CLIENT,
@@ -171,7 +171,7 @@ t.test("IPv6", { skip }, async t => {
     const urls = hosts.map(host => `http://[${host.addr6}]:8082${PAGE}`);
     const { failed, answers, errors } = await requestMany(lab, urls, urls.length * 2);
     t.equal(failed, 0, errors.join(", "));
-    t.same([...new Set(answers.map(text => text.split(" ")[2]))], [CLIENT]);
+    t.strictSame([...new Set(answers.map(text => text.split(" ")[2]))], [CLIENT]);
     await must(m1, "service", "rm", "mix");
   });
 
@@ -188,7 +188,7 @@ t.test("IPv6", { skip }, async t => {
     });
     t.equal(load.failed, 0, load.errors.join(", "));
     const versions = new Set(load.answers.map(text => text.split(" ")[1]));
-    t.same([...versions].sort(), ["v2", "v3"], "both versions answered during the update");
+    t.strictSame([...versions].sort(), ["v2", "v3"], "both versions answered during the update");
   });
 
   await t.test("rules that somebody removes are repaired", async t => {

@@ -46,7 +46,7 @@ t.test(
     t.match(await restore("--yes"), { code: 1, stderr: /w1 is not down/ });
 
     const status = await agency.lose(lab.host("w1"));
-    t.same(
+    t.strictSame(
       status.match(/(?<=Next: swarmd ).*/g)?.filter(next => next !== "volume ls --all"),
       ["node ps w1", "volume use --force m1/p4_data"],
       status,
@@ -69,7 +69,7 @@ t.test(
       stderr: /p3_data is not restored: .*never had a backup/,
     });
     t.notMatch(first.stderr, "instead");
-    t.same(await agency.marks(["p1_data", "p2_data", "p4_data"]), [...marks, "newer"]);
+    t.strictSame(await agency.marks(["p1_data", "p2_data", "p4_data"]), [...marks, "newer"]);
     t.notMatch(
       (await restore("--yes")).stdout,
       /p[124]_data/,

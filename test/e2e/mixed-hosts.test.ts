@@ -51,7 +51,11 @@ t.test("a cluster of old and new hosts", { skip }, async t => {
   const files = await create("kept", "keep", older.name);
   for (const { name } of [newer, older]) {
     await m1.swarmd(["volume", "move", "--yes", "kept", name], long);
-    t.same([await inTask("kept", LIST), await hostOf("kept")], [files, name], `moved to ${name}`);
+    t.strictSame(
+      [await inTask("kept", LIST), await hostOf("kept")],
+      [files, name],
+      `moved to ${name}`,
+    );
   }
   await must(m1, "service", "rm", "kept");
 

@@ -76,7 +76,7 @@ t.test("the command line shows the state of the network", { skip }, async t => {
 
   await t.test("all connections are open", async t => {
     const found = await examine();
-    t.same(ways(found), []);
+    t.strictSame(ways(found), []);
     t.equal(found.code, 0);
     t.match(
       found.report.ways,
@@ -92,14 +92,14 @@ t.test("the command line shows the state of the network", { skip }, async t => {
     for (const name of ["blue", "ingress"]) {
       await until(`${name} is in step`, () => isInStep(name));
       const { nodes, services } = await status(name);
-      t.same(
+      t.strictSame(
         nodes.map(({ hostname, endpoints }) => [hostname, endpoints.length]),
         ["m1", "w1", "w2"].map(host => [host, 1]),
       );
       t.match(services, exactly([{ name: "web", serving: 3 }]));
       for (const { report } of nodes) {
         t.ok((report?.wanted?.backends ?? 0) >= 3);
-        t.same(report?.programmed, report?.wanted);
+        t.strictSame(report?.programmed, report?.wanted);
       }
     }
     t.match(await must(m1, "network", "inspect", "--pretty", "blue"), /w2 .*in sync/);
@@ -108,13 +108,13 @@ t.test("the command line shows the state of the network", { skip }, async t => {
   await t.test("a firewall that drops tunnels in one direction is found", async t => {
     await block(w1, `ip saddr ${m1.addr} udp dport 4789`);
     const found = await examine();
-    t.same(ways(found), ["vxlan m1 w1"]);
+    t.strictSame(ways(found), ["vxlan m1 w1"]);
     t.equal(found.code, 1);
     t.match(found.report.findings[0]?.advice, /UDP port 4789/);
     const { stdout } = await swarmd(m1, ["network", "doctor"]);
     t.match(stdout, /FAIL VXLAN: 5 of 6 paths/);
     await w1.exec(["nft", "delete", "table", "ip", "firewall"]);
-    t.same(ways(await examine()), [], "after the repair the doctor finds no fault");
+    t.strictSame(ways(await examine()), [], "after the repair the doctor finds no fault");
   });
 
   await t.test("only nodes can send into a network, and other tunnels stay open", async t => {
@@ -188,7 +188,7 @@ t.test("the command line shows the state of the network", { skip }, async t => {
     for (const mtu of [1_400, 1_300]) {
       await w2.exec(["ip", "link", "set", "eth0", "mtu", `${mtu}`]);
       const found = await examine();
-      t.same(ways(found), ["mtu m1 w2", "mtu w1 w2"], { found });
+      t.strictSame(ways(found), ["mtu m1 w2", "mtu w1 w2"], { found });
       // A veth also passes the four bytes of a VLAN tag.
       const passes = new RegExp(`packets of up to (${mtu}|${mtu + 4}) bytes pass`);
       t.match(found.report.findings[0]?.problem, passes);
@@ -232,10 +232,10 @@ t.test("the command line shows the state of the network", { skip }, async t => {
       ...["--network", "secret", "swarmd/web:1"],
     );
     await untilRunning(m1, "hidden", 3);
-    t.same(ways(await examine()), []);
+    t.strictSame(ways(await examine()), []);
     await block(w1, "udp dport 51820");
     const found = await examine();
-    t.same(ways(found), ["wireguard m1 w1", "wireguard w2 w1"]);
+    t.strictSame(ways(found), ["wireguard m1 w1", "wireguard w2 w1"]);
     await w1.exec(["nft", "delete", "table", "ip", "firewall"]);
     await until("the mesh works again", async () => ways(await examine()).length === 0);
   });

@@ -212,6 +212,6 @@ t.test("an encrypted network", { skip }, async t => {
     });
     t.match(task?.Status.Err, /overlay networks are not available on this node/);
     const ran = (await census(lab.hosts())).filter(({ name }) => name.startsWith("off."));
-    t.same(ran, [], "no other node runs the task instead");
+    t.strictSame(ran, [], "no other node runs the task instead");
   });
 });

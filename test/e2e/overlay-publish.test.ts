@@ -89,7 +89,7 @@ t.test("published ports", { skip }, async t => {
       const addr = family === "-4" ? inner : `[${inner}]`;
       t.equal(await onHost(w1, addr, 8_081), true, "the port answers on the host itself");
       const url = `http://${addr}:8081${PAGE}`;
-      t.notSame(
+      t.strictNotSame(
         (await httpGet(lab, url)).code,
         0,
         `a neighbour of the host does not reach ${addr}`,
@@ -174,7 +174,11 @@ t.test("published ports", { skip }, async t => {
       await must(m1, "service", "scale", "-d", "web=2");
       await untilRunning(m1, "web", 2);
     });
-    t.same([load.failed, load.errors], [0, []], `none of ${load.answers.length} requests fails`);
+    t.strictSame(
+      [load.failed, load.errors],
+      [0, []],
+      `none of ${load.answers.length} requests fails`,
+    );
   });
 
   await t.test("address pools that overlap and VXLAN ids in use are refused", async t => {

@@ -71,7 +71,7 @@ t.test("overlay networks", { skip }, async t => {
       task => (task as Attached).NetworksAttachments?.[0]?.Addresses ?? [],
     );
     const real = await Promise.all([from, ...others].map(where => addressOf(where, "blue")));
-    t.same(stated.map(text => text.split("/")[0]).sort(), real.sort());
+    t.strictSame(stated.map(text => text.split("/")[0]).sort(), real.sort());
   });
 
   await t.test("hosts track tunnels, not each connection inside", async t => {
@@ -91,13 +91,16 @@ t.test("overlay networks", { skip }, async t => {
     t.equal((await lookUp(from, "WEB.blue")).length, 1);
     const answers = await fetchEach(from, Array(60).fill(`http://web${PAGE}`));
     const served = new Set(answers.map(answer => answer.split(" ")[0]));
-    t.same([...served].sort(), (await containers("web")).map(({ id }) => id.slice(0, 12)).sort());
+    t.strictSame(
+      [...served].sort(),
+      (await containers("web")).map(({ id }) => id.slice(0, 12)).sort(),
+    );
     const self = await one("web");
     const own = await fetchEach(self, Array(20).fill(`http://web${PAGE}`));
     t.notOk(own.includes("FAILED"), "a task reaches all tasks of its own service, also itself");
     const [target] = await containers("web");
     if (target === undefined) throw new Error("web runs");
-    t.same(await lookUp(from, target.name), [await addressOf(target, "blue")]);
+    t.strictSame(await lookUp(from, target.name), [await addressOf(target, "blue")]);
     const reverse = (await addressOf(target, "blue")).split(".").reverse().join(".");
     const ptr = `nslookup -type=ptr ${reverse}.in-addr.arpa 127.0.0.11 || true`;
     t.match(await inside(from, "sh", "-c", ptr), target.name);
@@ -118,7 +121,7 @@ t.test("overlay networks", { skip }, async t => {
     const from = await one("app");
     const addresses = await Promise.all((await containers("rr")).map(c => addressOf(c, "blue")));
     await until("the name has all three", async () => (await lookUp(from, "rr")).length === 3);
-    t.same(await lookUp(from, "rr"), addresses.sort());
+    t.strictSame(await lookUp(from, "rr"), addresses.sort());
     await must(m1, "service", "rm", "rr");
     await until("the name is gone", async () => (await lookUp(from, "rr")).length === 0);
   });
@@ -129,7 +132,7 @@ t.test("overlay networks", { skip }, async t => {
     await serving("far", 1);
     await serving("both", 1);
     const [far, both, app] = [await one("far"), await one("both"), await one("app")];
-    t.same(
+    t.strictSame(
       await lookUp(app, "far"),
       [],
       "a name of a network that the task is not on stays unknown",
@@ -181,7 +184,7 @@ t.test("overlay networks", { skip }, async t => {
         2,
         `both tasks answer at the port of ${host.name}`,
       );
-      t.same([...new Set(answers.map(text => text.split(" ")[2]))], ["10.77.0.254"]);
+      t.strictSame([...new Set(answers.map(text => text.split(" ")[2]))], ["10.77.0.254"]);
       t.equal(
         await askUdp(lab, host.addr, 7007),
         "10.77.0.254",
@@ -235,7 +238,7 @@ t.test("overlay networks", { skip }, async t => {
     const urls = [...published, `http://${own.addr}:8092${PAGE}`];
     const { failed, answers, errors } = await requestMany(lab, urls, urls.length * 2);
     t.equal(failed, 0, errors.join(", "));
-    t.same([...new Set(answers.map(text => text.split(" ")[2]))], ["10.77.0.254"]);
+    t.strictSame([...new Set(answers.map(text => text.split(" ")[2]))], ["10.77.0.254"]);
     await must(m1, "service", "rm", "mix");
   });
 
@@ -309,7 +312,7 @@ t.test("overlay networks", { skip }, async t => {
     });
     t.equal(load.failed, 0, load.errors.join(", "));
     const versions = new Set(load.answers.map(text => text.split(" ")[1]));
-    t.same([...versions].sort(), ["v2", "v3"], "both versions answered during the update");
+    t.strictSame([...versions].sort(), ["v2", "v3"], "both versions answered during the update");
     const { answers } = await requestMany(lab, urls, ENOUGH_REQUESTS);
     t.ok(
       answers.every(answer => / v3 /.test(answer)),
@@ -375,7 +378,7 @@ t.test("overlay networks", { skip }, async t => {
     const [vip = ""] = await lookUp(from, "web");
     await host.kill();
     const answers = await fetchEach(from, Array(10).fill(`http://${vip}${PAGE}`));
-    t.same([...new Set(answers.map(answer => answer.split(" ")[1]))], ["v1"]);
+    t.strictSame([...new Set(answers.map(answer => answer.split(" ")[1]))], ["v1"]);
     await host.start();
     await until("names are answered", async () => (await lookUp(from, "web")).length === 1);
     t.match(await fetch(from, `http://web${PAGE}`), / v1 /);

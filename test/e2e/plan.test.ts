@@ -55,7 +55,7 @@ t.test("plans", { skip }, async t => {
     t.match(plan.stderr, /^2 tasks would wait$/m);
     const told = JSON.parse(plan.stdout) as ServicePlan;
     const hostnames = lab.hosts().map(({ name }) => name);
-    t.same(
+    t.strictSame(
       told.nodes.map(({ hostname, added }) => `${hostname} ${added}`),
       hostnames.sort().map(name => `${name} 1`),
     );

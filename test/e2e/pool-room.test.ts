@@ -114,12 +114,12 @@ t.test("a copy leaves room for the volumes and for other copies", { skip }, asyn
   const live = await keeper.place("live", true);
   for (const disk of [home, keeper]) disk.start();
   const [sendLarge, sendSmall] = [roundsOf("large", home, keeper), roundsOf("small", home, keeper)];
-  t.same([await sendLarge(), await sendSmall()], ["", ""]);
+  t.strictSame([await sendLarge(), await sendSmall()], ["", ""]);
 
   await run(write("import", 500), large);
   t.match(await sendLarge(), /has no room for the copy/);
-  t.same(await new Snapshots(keeper.deps).list("large", NEVER), ["r1"]);
-  t.same((await new PoolMeter(keeper.deps).describe()).pool?.stopped, ["large"]);
+  t.strictSame(await new Snapshots(keeper.deps).list("large", NEVER), ["r1"]);
+  t.strictSame((await new PoolMeter(keeper.deps).describe()).pool?.stopped, ["large"]);
   t.ok(keeper.freeMb > 64, "a manager can vote");
 
   await run("rm import", large);
@@ -157,7 +157,10 @@ t.test("a host that leaves takes its volumes out, and keeps others' copies", { s
   await other.place("theirs", true);
   disk.start();
   await run(`${write("rows", 20)}; fallocate -l 100M large`, dir);
-  t.same([await roundsOf("db", disk, other)(), await roundsOf("theirs", other, disk)()], ["", ""]);
+  t.strictSame(
+    [await roundsOf("db", disk, other)(), await roundsOf("theirs", other, disk)()],
+    ["", ""],
+  );
   await disk.reboot();
 
   const check = (force = false) => PoolExit.prepare({ runDir: disk.dir, force }, disk.deps, NEVER);
@@ -181,7 +184,7 @@ t.test("a host that leaves takes its volumes out, and keeps others' copies", { s
   const folder = join(disk.top, "docker/volumes/db/_data");
   t.ok(lstatSync(folder).isDirectory());
   t.equal(sums(folder), before);
-  t.same(readdirSync(disk.paths.mount), ["rounds-theirs"]);
+  t.strictSame(readdirSync(disk.paths.mount), ["rounds-theirs"]);
   t.equal(disk.poolMb, 256);
 });
 

@@ -61,7 +61,7 @@ t.test("hosts as one pool", { skip }, async t => {
     const moved = await must(m1, "service", "rebalance", "--yes", "web");
     t.equal(moved.match(/has left m1/g)?.length, 2, moved);
   });
-  t.same(load.errors, []);
+  t.strictSame(load.errors, []);
   const { ID } = await nodeOf(m1, "w1");
   t.equal((await runningOf(m1, "web")).filter(({ NodeID }) => NodeID === ID).length, 2);
   t.match(await must(m1, "service", "rebalance", "web"), "No task needs to move");

@@ -191,7 +191,7 @@ async function fullDisk(t: Test, lab: Lab): Promise<void> {
   const leader = await leaderOf(lab, [m2, lab.host("m3")]);
   t.not(leader.name, "m1");
   await createSecret(leader, "while-the-disk-is-full");
-  t.same(await disturbances(lab, before), [], "no container was stopped or restarted");
+  t.strictSame(await disturbances(lab, before), [], "no container was stopped or restarted");
   t.match(await swarmd(m1, ["secret", "ls"]), { code: 1, stderr: full }, "it shows no old state");
   t.match(await swarmd(m1, ["leave"]), { code: 1, stderr: /--force/ });
   await m1.exec(["rm", filler]);
@@ -262,7 +262,7 @@ async function otherAddress(t: Test, lab: Lab): Promise<void> {
   await m2.stop();
   await createSecret(await leaderOf(lab, [m1, m3]), "with-the-moved-one");
   await m2.start();
-  t.same(await disturbances(lab, before), []);
+  t.strictSame(await disturbances(lab, before), []);
   await move(NEW_ADDR, m3.addr);
   await m3.exec(["rm", "/etc/swarmd/swarmd.yaml"]);
   await untilManagers(m1, 3);
@@ -287,7 +287,7 @@ async function newCluster(t: Test, lab: Lab): Promise<void> {
   await until("nothing can be written", async () => (await swarmd(m1, ["node", "ls"])).code !== 0);
   const undisturbed = await census([m1, w1, w2]);
   t.match(await must(m1, ...force), /^Swarm initialized: current node \([0-9a-z]{25}\) is now/);
-  t.same(await secretsOf(m1), secrets);
+  t.strictSame(await secretsOf(m1), secrets);
   t.equal(await must(m1, "service", "ls", "-q"), services);
   t.equal((await managersOf(m1)).length, 1);
   await createSecret(m1, "in-the-new-cluster");
@@ -298,7 +298,7 @@ async function newCluster(t: Test, lab: Lab): Promise<void> {
     });
   });
   await untilRunning(m1, "app", 4);
-  t.same(await disturbances(lab, undisturbed), [], "no container was stopped or restarted");
+  t.strictSame(await disturbances(lab, undisturbed), [], "no container was stopped or restarted");
 
   await Promise.all([m2.poweron(), m3.poweron()]);
   for (const host of [m2, m3]) {

@@ -68,7 +68,7 @@ t.test("a tag gets all files, with their checksums", async t => {
     ...[`swarmd-${version}-linux-x64.tar.gz`, `swarmd_${version}_amd64.deb`],
     ...[`swarmd-${version}-linux-arm64.tar.gz`, `swarmd_${version}_arm64.deb`],
   ];
-  t.same(attached?.sort(), [...files, "SHA256SUMS"].sort());
+  t.strictSame(attached?.sort(), [...files, "SHA256SUMS"].sort());
   const checked = await inClone(["sh", "-c", "cd release && LC_ALL=C sha256sum -c SHA256SUMS"]);
   t.equal(checked, files.map(file => `${file}: OK\n`).join(""));
   t.match(await readFile(join(folder, "notes.md"), "utf8"), /^- /m, "the notes list changes");

@@ -99,7 +99,7 @@ t.test("the rotation of the root certificate", { skip }, async t => {
     }
     const format = "{{.Hostname}} {{.TLSStatus}}";
     const rows = (await m1.swarmDocker(["node", "ls", "--format", format])).trim().split("\n");
-    t.same(rows.sort(), ["m1 Ready", "m2 Ready", "m3 Ready", "w1 Ready", "w2 Ready"]);
+    t.strictSame(rows.sort(), ["m1 Ready", "m2 Ready", "m3 Ready", "w1 Ready", "w2 Ready"]);
   });
 
   await t.test("no task was disturbed", async t => {
@@ -108,8 +108,8 @@ t.test("the rotation of the root certificate", { skip }, async t => {
       `${writer.acknowledged.length} writes during the rotation succeed`,
     );
     t.ok(writer.longestGapAfter(startMs) < LONGEST_GAP_MS);
-    t.same(await disturbances(lab, before), []);
-    t.same(
+    t.strictSame(await disturbances(lab, before), []);
+    t.strictSame(
       (await nodesOf(m1)).map(({ Status }) => Status.State),
       ["ready", "ready", "ready", "ready", "ready"],
     );

@@ -344,5 +344,5 @@ t.test("the runbook", { skip: serversUnavailable() ?? s3Unavailable() ?? false }
   await t.test("a table is dropped", droppedTable);
   await t.test("a database is backed up as a dump", dumps);
   await t.test("all servers are lost", newServers);
-  t.same(reader.unread, [], "all commands have run");
+  t.strictSame(reader.unread, [], "all commands have run");
 });

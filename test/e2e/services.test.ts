@@ -82,7 +82,7 @@ t.test("services", { skip }, async t => {
     );
     t.equal(progress.at(-1), `verify: Service ${id} converged`);
     const running = await untilRunning(m1, "web", 3);
-    t.same(running.map(task => task.Slot).sort(), [1, 2, 3]);
+    t.strictSame(running.map(task => task.Slot).sort(), [1, 2, 3]);
     const containers = await census(hosts);
     t.equal(containers.length, 3);
     for (const task of running) {
@@ -153,7 +153,7 @@ t.test("services", { skip }, async t => {
     const before = await census(hosts);
     t.match(await must(m1, "service", "scale", "web=6"), /^web scaled to 6\n/);
     await untilRunning(m1, "web", 6);
-    t.same(await disturbances(lab, before), [], "scaling up stops no container");
+    t.strictSame(await disturbances(lab, before), [], "scaling up stops no container");
     const six = await census(hosts);
     t.equal(await must(m1, "service", "scale", "-d", "web=2"), "web scaled to 2\n");
     await untilRunning(m1, "web", 2);
@@ -163,7 +163,11 @@ t.test("services", { skip }, async t => {
     });
     const kept = six.filter(one => two.some(({ id }) => id === one.id));
     t.equal(kept.length, 2, "scaling down keeps two of the old tasks");
-    t.same(await disturbances(lab, kept), [], "scaling down stops only the superfluous containers");
+    t.strictSame(
+      await disturbances(lab, kept),
+      [],
+      "scaling down stops only the superfluous containers",
+    );
     t.match(await swarmd(m1, ["service", "scale", "web=-1"]), { code: 2 });
     t.match(await swarmd(m1, ["service", "scale", "nothing=2"]), {
       code: 1,
@@ -175,7 +179,7 @@ t.test("services", { skip }, async t => {
   await t.test("a global service has one task on each node", async t => {
     await create("agent", "--mode", "global", APP);
     const tasks = await untilRunning(m1, "agent", hosts.length);
-    t.same(hostnames(tasks, names), ["m1", "m2", "m3", "w1", "w2"]);
+    t.strictSame(hostnames(tasks, names), ["m1", "m2", "m3", "w1", "w2"]);
     for (const { name, labels } of await census(hosts)) {
       const nodeId = labels["com.docker.swarm.node.id"];
       t.equal(name, `agent.${nodeId}.${labels["com.docker.swarm.task.id"]}`);
@@ -219,7 +223,7 @@ t.test("services", { skip }, async t => {
       const waiting = await pending(m1, "heavy");
       t.match(waiting.Status.Err, /^no suitable node \(insufficient resources on 5 nodes/);
       const [, asked, free] = NUMBERS.exec(waiting.Status.Err ?? "") ?? [];
-      t.same(
+      t.strictSame(
         [asked, free].map(Number),
         [cpus * 0.75, cpus * 0.25],
         `the reason names the wanted and the free processors: ${waiting.Status.Err}`,
@@ -267,7 +271,7 @@ t.test("services", { skip }, async t => {
     );
     for (const [name, constraints, expected] of table) {
       const tasks = await untilRunning(m1, name, expected.length);
-      t.same(hostnames(tasks, names), expected, constraints.join(" and "));
+      t.strictSame(hostnames(tasks, names), expected, constraints.join(" and "));
     }
     await create("nowhere", "--constraint", "node.hostname==m9", APP);
     t.match(
@@ -276,7 +280,7 @@ t.test("services", { skip }, async t => {
     );
     await must(m1, "node", "update", "--label-rm", "zone", "w1");
     const moved = await untilRunning(m1, "by-label", 1);
-    t.same(hostnames(moved, names), ["m2"], "a node that lost the label loses the task");
+    t.strictSame(hostnames(moved, names), ["m2"], "a node that lost the label loses the task");
     await remove(...table.map(([name]) => name), "nowhere");
   });
 
@@ -288,7 +292,7 @@ t.test("services", { skip }, async t => {
     await until("w1 is empty", async () => (await census([lab.host("w1")])).length === 0);
     const five = hostnames(await untilRunning(m1, "spread", 5), names);
     const others = before.filter(({ host }) => host !== "w1");
-    t.same(await disturbances(lab, others), [], "tasks on the other nodes are not stopped");
+    t.strictSame(await disturbances(lab, others), [], "tasks on the other nodes are not stopped");
     await must(m1, "node", "update", "--availability", "pause", "w2");
     await must(m1, "service", "scale", "-d", "spread=8");
     const eight = hostnames(await untilRunning(m1, "spread", 8), names);
@@ -301,7 +305,7 @@ t.test("services", { skip }, async t => {
     await must(m1, "service", "scale", "-d", "spread=10");
     const ten = hostnames(await untilRunning(m1, "spread", 10), names);
     t.ok(ten.filter(name => name === "w1").length >= 1, "an active node gets new tasks");
-    t.same(
+    t.strictSame(
       await disturbances(lab, settled),
       [],
       "no running task moves to the node that is active again",
@@ -319,7 +323,7 @@ t.test("services", { skip }, async t => {
       fewest >= 4,
       `stop-first with parallelism 2 keeps 4 of 6 tasks: the fewest were ${fewest}`,
     );
-    t.same(imagesOf(await untilRunning(m1, "rolled", 6)), Array(6).fill("swarmd/app:2"));
+    t.strictSame(imagesOf(await untilRunning(m1, "rolled", 6)), Array(6).fill("swarmd/app:2"));
     const batches = startTimes(await runningOf(m1, "rolled"));
     const [, one = 0, two = 0, three = 0, four = 0] = batches;
     t.ok(two - one >= 1_000, "a second passes between the two batches of the update");
@@ -328,7 +332,7 @@ t.test("services", { skip }, async t => {
     await must(m1, "service", "update", "-d", ...order, "--image", "swarmd/app:3", "rolled");
     const least = await lowest(m1, "rolled", "completed");
     t.equal(least, 6, "start-first keeps all 6 tasks");
-    t.same(imagesOf(await untilRunning(m1, "rolled", 6)), Array(6).fill("swarmd/app:3"));
+    t.strictSame(imagesOf(await untilRunning(m1, "rolled", 6)), Array(6).fill("swarmd/app:3"));
     await remove("rolled");
   });
 
@@ -337,7 +341,7 @@ t.test("services", { skip }, async t => {
     await untilRunning(m1, "calm", 3);
     const before = await census(hosts);
     await must(m1, "service", "update", "-q", "--label-add", "x=y", "--update-delay", "3s", "calm");
-    t.same(
+    t.strictSame(
       await disturbances(lab, before),
       [],
       "a change of labels and update settings stops no container",
@@ -367,7 +371,7 @@ t.test("services", { skip }, async t => {
     t.match(await must(m1, "service", "rollback", "fragile"), /^fragile\n/);
     const back = await untilUpdate("fragile", "rollback_completed");
     t.equal(back.Spec.TaskTemplate?.ContainerSpec?.Image, APP);
-    t.same(imagesOf(await untilRunning(m1, "fragile", 4)), Array(4).fill(APP));
+    t.strictSame(imagesOf(await untilRunning(m1, "fragile", 4)), Array(4).fill(APP));
     t.equal((await disturbances(lab, before)).length, 1, "the rollback replaces one task only");
     await remove("fragile");
   });
@@ -401,10 +405,10 @@ t.test("services", { skip }, async t => {
     await must(m1, "service", "update", "-q", "--image", "swarmd/app:2", "toggled");
     for (const image of [APP, "swarmd/app:2"]) {
       await must(m1, "service", "rollback", "-q", "toggled");
-      t.same(imagesOf(await untilRunning(m1, "toggled", 2)), [image, image]);
+      t.strictSame(imagesOf(await untilRunning(m1, "toggled", 2)), [image, image]);
     }
     await must(m1, "service", "update", "--rollback", "-q", "toggled");
-    t.same(imagesOf(await untilRunning(m1, "toggled", 2)), [APP, APP]);
+    t.strictSame(imagesOf(await untilRunning(m1, "toggled", 2)), [APP, APP]);
     await remove("toggled");
   });
 
@@ -426,13 +430,13 @@ t.test("services", { skip }, async t => {
       ContainerStatus: { ExitCode: 1 },
     });
     await until("it is run again and again", async () => (await states("again")).length >= 4);
-    t.same(
+    t.strictSame(
       await states("tries"),
       ["failed", "failed", "failed"],
       "the restart policy allows three attempts",
     );
-    t.same(await states("succeeds"), ["complete"]);
-    t.same(await states("single"), ["failed"]);
+    t.strictSame(await states("succeeds"), ["complete"]);
+    t.strictSame(await states("single"), ["failed"]);
     await remove("tries", "succeeds", "single", "again");
   });
 
@@ -591,7 +595,7 @@ t.test("services", { skip }, async t => {
       );
       await manager.swarmDocker(["service", "rm", name]);
     }
-    t.same(await api<unknown[]>(m1, "GET", "/services"), []);
+    t.strictSame(await api<unknown[]>(m1, "GET", "/services"), []);
     await until("nothing is left", async () => (await census(hosts)).length === 0);
   });
 });

@@ -75,7 +75,7 @@ t.test(
     t.match((await swarmd(m2, ["node", "demote", "m3"])).stderr, /quorum/);
     await update("--image", "swarmd/web:2");
     const sickId = (await nodeOf(m2, "m1")).ID;
-    t.same(
+    t.strictSame(
       (await runningOf(m2, "web")).map(task => task.NodeID === sickId),
       [false, false, false],
     );

@@ -104,7 +104,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
     });
     await first.home.start();
     await untilStandby(lab, first.other, "shop_data");
-    t.same(await disturbances(lab, before), []);
+    t.strictSame(await disturbances(lab, before), []);
   });
 
   await t.test("without a quorum it falls silent, until the gate is lifted", async t => {
@@ -127,7 +127,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
     await home.shutdown();
     await outside.next(Date.now(), ({ answer }) => answer !== server);
     const writes = await outside.acknowledged();
-    t.same(missingIn(await logOn(standby), writes), []);
+    t.strictSame(missingIn(await logOn(standby), writes), []);
     await home.poweron();
     const isAdvised = async () =>
       /without a loss.*?Next: swarmd (volume rm [^\n]*)/s.exec(await status(other));
@@ -160,7 +160,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
     );
     const lost = missingIn(await logOn(standby), all);
     t.ok(lost.length > 0 && spanOf(lost) <= LEASE_MS, `${spanOf(lost)} ms of writes are lost`);
-    t.same(missingIn(await logOn(home, kept), lost), [], "they stay on the old host");
+    t.strictSame(missingIn(await logOn(home, kept), lost), [], "they stay on the old host");
     t.match(await swarmd(other, ["status"]), {
       code: 1,
       stdout: `failed over to ${standby.name} with the data of`,
@@ -184,7 +184,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
     await outside.next();
     t.equal((await census([home])).length, 2, "both services have followed");
     const writes = (await outside.acknowledged()).filter(({ atMs }) => atMs > sinceMs - 5_000);
-    t.same(missingIn(await logOn(home), writes), []);
+    t.strictSame(missingIn(await logOn(home), writes), []);
   });
 
   await t.test("within the hour, a person promotes the standby", async t => {
@@ -211,7 +211,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
     await until("no host has a pool", isGone, PATIENCE_MS);
     await outside.next();
     const writes = (await outside.acknowledged()).filter(({ atMs }) => atMs > sinceMs);
-    t.same(missingIn(await logOn(standby), writes), []);
+    t.strictSame(missingIn(await logOn(standby), writes), []);
   });
 
   await t.test("with the label, they enter it while the service runs", async t => {
@@ -220,7 +220,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
     await untilStandby(lab, other, "shop_data");
     await outside.next();
     const writes = (await outside.acknowledged()).filter(({ atMs }) => atMs > sinceMs);
-    t.same(missingIn(await logOn(standby), writes), []);
+    t.strictSame(missingIn(await logOn(standby), writes), []);
   });
 
   await t.test("without its pool, the service does not start empty", async t => {
@@ -232,7 +232,7 @@ t.test("a project with a standby", { skip: labUnavailable() ?? false }, async t 
     const says = async () =>
       (await must(other, "ps", "--no-trunc", "shop_db")).includes("is in the node's pool, but");
     await until("ps names the pool", says, PATIENCE_MS);
-    t.same(await census([standby]), []);
+    t.strictSame(await census([standby]), []);
     const isAdvised = async () =>
       /has lost the data.*Next: swarmd (volume use \S+ \S+)/s.exec(await status(other));
     const [, advice = ""] = await until("status names the standby", isAdvised);

@@ -59,7 +59,7 @@ t.test("a stateful service", { skip }, async t => {
       const pages = await Promise.all((await members()).map(one => page(one, "127.0.0.1")));
       return pages.length === 3 && pages.every(text => / v2 /.test(text));
     });
-    t.same(await identities(), before);
+    t.strictSame(await identities(), before);
   });
 
   const away = (await members()).find(({ host }) => host !== "m1");

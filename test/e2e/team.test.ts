@@ -81,7 +81,7 @@ t.test("a team's project is safe with the defaults", { skip }, async t => {
     const files = await until("the worker runs", () =>
       must(m2, "exec", worker, "sh", "-c", `for d in ${folders.join(" ")}; do ls -A $d; done`),
     );
-    t.same(
+    t.strictSame(
       {
         rows: rows.split(" "),
         files: files.trim().split("\n").sort(),
@@ -211,7 +211,7 @@ ${dockerCompose.path} up -d --no-build`,
   await sh("first", "swarmd compose -p shop-staging down");
 
   await upload("last");
-  t.same(
+  t.strictSame(
     (await untilCopied()).map(({ home }) => home.name),
     ["m1", "m1"],
   );

@@ -79,7 +79,7 @@ t.test("tools of swarm users", { skip }, async t => {
     await untilAnswer(8082, "vansible");
     const containers = await census(lab.hosts());
     t.match(await play(), /ok=6 +changed=0 +unreachable=0 +failed=0/);
-    t.same(await disturbances(lab, containers), []);
+    t.strictSame(await disturbances(lab, containers), []);
     await must(m1, "service", "rm", "ansible_web");
   });
 
@@ -114,7 +114,7 @@ t.test("tools of swarm users", { skip }, async t => {
     await m1.stop();
     await m1.start();
     await deploy(3);
-    t.same(await disturbances(lab, readers), [], "they have followed without a restart");
+    t.strictSame(await disturbances(lab, readers), [], "they have followed without a restart");
     t.notMatch(await must(m1, "status"), /socket/);
   });
 });

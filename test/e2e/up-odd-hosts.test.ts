@@ -67,7 +67,7 @@ t.test("servers that are set up in unusual ways", { skip }, async t => {
     t.equal(code, 0, stdout);
     t.equal(stdout.match(/install Docker Engine, install swarmd, /g)?.length, 4, stdout);
     const addresses = [...stdout.matchAll(/ at ([\d.]+)/g)].map(([, address]) => address);
-    t.same(
+    t.strictSame(
       addresses,
       lab.hosts.map(({ privateAddr }) => privateAddr),
       "they use the private network",

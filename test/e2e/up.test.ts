@@ -171,9 +171,9 @@ t.test(
           { what: "the end of the reboots", timeoutMs: TIMEOUT_MS, everyMs: 200 },
         );
         t.equal(child.exitCode, 0, output);
-        t.same([...booted].sort(), names);
+        t.strictSame([...booted].sort(), names);
         t.equal(booted.at(-1), leader);
-        t.same(
+        t.strictSame(
           statuses.filter(status => status !== "200"),
           [],
           `${statuses.length} requests`,
@@ -212,7 +212,7 @@ t.test(
           `root@${manager.addr}`,
         );
         t.match(opened, { code: 0, stderr: "" }, opened.stdout);
-        t.same(await contextHosts(), [manager.addr, heir.addr, last.addr]);
+        t.strictSame(await contextHosts(), [manager.addr, heir.addr, last.addr]);
         t.match(await swarmd("access", "add", "ann", "--role", "view"), { code: 0 });
         for (const { addr } of lab.hosts) {
           const ping = ["curl", "-sk", `https://${addr}:2376/_ping`];
@@ -240,7 +240,7 @@ t.test(
         stdout: /has left the cluster/,
         stderr: /cannot lose a manager now: it has 2, and needs 3. Add a host/,
       });
-      t.same(await contextHosts(), [heir.addr, last.addr]);
+      t.strictSame(await contextHosts(), [heir.addr, last.addr]);
       await eventually(
         async () => (await swarmd("exec", "notes.1", "ls", "/data/page")).code === 0,
         {
@@ -259,7 +259,7 @@ t.test(
       });
       const replaced = await swarmd("host", "rm", "--promote", last.name);
       t.match(replaced, { code: 0, stdout: /is a manager now.*has left the cluster/s });
-      t.same(await contextHosts(), [heir.addr]);
+      t.strictSame(await contextHosts(), [heir.addr]);
     });
 
     await t.test("a cluster that grows one host at a time gets three managers", async t => {
@@ -276,7 +276,7 @@ t.test(
       const { stdout } = await swarmd("node", "ls");
       t.equal(stdout.match(/Ready +Active +(Leader|Reachable)/g)?.length, 3, stdout);
       t.equal(await advertised(), privateAddrs);
-      t.same(await contextHosts(), [manager.addr, heir.addr, last.addr]);
+      t.strictSame(await contextHosts(), [manager.addr, heir.addr, last.addr]);
       const format = ["-f", "{{.Endpoints.docker.Host}}"];
       const used = await lab.onLaptop(["docker", "context", "inspect", ...format, "swarmd"]);
       t.match(used.stdout, `@${heir.addr}/`, "commands go to the same manager as before");
@@ -291,7 +291,7 @@ t.test(
       t.match(await swarmd("host", "rm", "--force", heir.name), { code: 1, stderr: /no quorum/ });
       t.notMatch((await swarmd("node", "ls")).stdout, /Drain/);
       t.match(await swarmd("host", "rm", "--force", last.name), { code: 0, stdout: /is removed/ });
-      t.same(await contextHosts(), [manager.addr, heir.addr]);
+      t.strictSame(await contextHosts(), [manager.addr, heir.addr]);
     });
   },
 );

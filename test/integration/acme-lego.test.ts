@@ -73,7 +73,7 @@ t.test("each difference from lego is deliberate", { skip: labUnavailable() ?? fa
 
   const only = (some: Set<string>, others: Set<string>) =>
     [...some].filter(line => !others.has(line)).sort();
-  t.same(only(ours, theirs), [
+  t.strictSame(only(ours, theirs), [
     // Requests are rare, so no connection is kept.
     "GET headers.connection=close",
     "HEAD headers.connection=close",
@@ -81,7 +81,7 @@ t.test("each difference from lego is deliberate", { skip: labUnavailable() ?? fa
     "POST /finalize .payload.csr.commonName=",
     "POST headers.connection=close",
   ]);
-  t.same(only(theirs, ours), [
+  t.strictSame(only(theirs, ours), [
     // Go adds this header to every request.
     "GET headers.accept-encoding=gzip",
     `POST /finalize .payload.csr.commonName=${HOST}`,

@@ -214,15 +214,16 @@ async function trial(
     .during(dir, { kind, fault, onHit }, () => action.run(site, patience.signal))
     .then(result => ({ result }), errorMessage);
   const isDone = typeof end !== "string";
-  if (isDone) t.same(end.result, action.result, `${what}: the result is right`);
+  if (isDone) t.strictSame(end.result, action.result, `${what}: the result is right`);
   else t.ok(isHit, `${what}: only a fault makes it fail`, { end });
   const hours = isUnchanged(dir) ? HOURS : (await siteAt(dir).restore(action.of)).reverse();
   const needed = action.name === "retention" ? KEPT_HOURS : HOURS;
   // A server that says so is believed that the file is gone.
   const isDeceived = kind === "DELETE" && fault === "404";
-  if (isDone && !isDeceived) t.same(hours, action.after ?? HOURS, `${what}: it has had its effect`);
+  if (isDone && !isDeceived)
+    t.strictSame(hours, action.after ?? HOURS, `${what}: it has had its effect`);
   else
-    t.same(
+    t.strictSame(
       hours.filter(hour => needed.includes(hour)),
       needed,
       `${what}: earlier backups restore`,
@@ -262,7 +263,7 @@ t.test("a bucket has one writer, and an upload alone is not a backup", { skip },
     one.lastOrder = await one.catalog.takeOver(one.bucket, force, never);
   };
   await production.upload("data", 22, never);
-  t.same(await production.restore("data"), [20, 10, 1]);
+  t.strictSame(await production.restore("data"), [20, 10, 1]);
   await production.backUp("data", 23);
   await t.rejects(takeOver(drill, false), /another cluster has written .* resume --force/);
   await takeOver(drill, true);
@@ -272,7 +273,7 @@ t.test("a bucket has one writer, and an upload alone is not a backup", { skip },
   await t.rejects(production.catalog.expire(production.bucket, [], never), /another cluster/);
   await takeOver(production, true);
   await production.backUp("data", 2);
-  t.same(await production.restore("data"), [2, 24, 23, 20, 10, 1], "whatever its clock says");
+  t.strictSame(await production.restore("data"), [2, 24, 23, 20, 10, 1], "whatever its clock says");
   await t.rejects(drill.backUp("data", 26), /another cluster has written/);
 
   // A server that was made from a snapshot of production's disk.
@@ -281,7 +282,7 @@ t.test("a bucket has one writer, and an upload alone is not a backup", { skip },
   await t.rejects(production.backUp("data", 28), /a copy of its servers .* resume --force/);
   await t.rejects(takeOver(production, false), /a copy of its servers/);
   const listed = await production.catalog.list(production.bucket, "data", never);
-  t.same(
+  t.strictSame(
     listed.filter(one => one.isForeign).map(({ atMs }) => atMs / MS_PER_HOUR),
     [27, 24],
   );
@@ -307,7 +308,7 @@ t.test("a full bucket loses its expired backups, and takes new ones again", { sk
   t.ok(proxy.room() > 2 * MIB);
   site.files = { lasting, changing: randomBytes(MIB) };
   await site.backUp("data", 80);
-  t.same(await site.restore("data"), [80, 70, 60]);
+  t.strictSame(await site.restore("data"), [80, 70, 60]);
 });
 
 t.test("a backup in a host's own copy of the directory is a failure", { skip }, async t => {

@@ -128,7 +128,7 @@ for (const [way, mount, why] of [
     sh('cd "$1"; touch -r ../time mapped; echo 2 >twice', source);
     library.func("int munmap(void *, size_t)")(page, SIZE);
     const copy = await shadowCopy();
-    t.same(readFileSync(join(copy, "mapped")), Buffer.alloc(SIZE, 2));
+    t.strictSame(readFileSync(join(copy, "mapped")), Buffer.alloc(SIZE, 2));
     t.equal(sh(DESCRIBE_FILES, copy), sh(DESCRIBE_FILES, source));
     if (mount !== "") t.match(sh('filefrag -v "$1/mapped"', copy), /shared/);
   });
@@ -139,7 +139,7 @@ t.test("a clone is removed after its upload", { skip: xfsUnavailable() }, async 
   await open();
   sh('echo a >"$1/a"', source);
   await backUp();
-  t.same([...disk.volumes.keys()], ["data"]);
+  t.strictSame([...disk.volumes.keys()], ["data"]);
 });
 
 t.test("a shadow copy never fills the disk", { skip }, async t => {
@@ -196,7 +196,7 @@ t.test("volumes get their new data all, or none does", { skip }, async t => {
   writeFileSync(join(await stages.open("s", "data", signal), "new"), "");
   const volumes = ["data", "wal"].map(name => ({ name, labels: {}, needsEmpty: false }));
   await t.rejects(stages.install("s", volumes, signal), /the new data of volume wal is gone/);
-  t.same(readdirSync(source), ["old"]);
+  t.strictSame(readdirSync(source), ["old"]);
 });
 
 t.test("a backup comes back with its owners, and the present data is kept", { skip }, async t => {
@@ -227,7 +227,7 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
     const part = { repository, snapshot: volumes[0]?.snapshot ?? "", bytes: 1 };
     const dir = await stages.open("part", "data", signal);
     await work.download({ ...part, paths: ["./a", "/c"] }, dir, signal);
-    t.same(readdirSync(dir).sort(), ["a", "c"]);
+    t.strictSame(readdirSync(dir).sort(), ["a", "c"]);
     await t.rejects(work.download({ ...part, paths: ["*"] }, dir, signal), /has no file \*/);
     await t.rejects(
       work.download({ ...part, paths: ["root", "root/etc"] }, dir, signal),
@@ -287,7 +287,7 @@ t.test("a backup comes back with its owners, and the present data is kept", { sk
   await t.rejects(prepare(false), /has lost the file volumes\/data\/config/);
   rmSync(dir, { recursive: true });
   await t.rejects(prepare(true), /has lost the backups in volumes\/data/);
-  t.same([await list(), existsSync(dir)], [[], false]);
+  t.strictSame([await list(), existsSync(dir)], [[], false]);
 });
 
 t.test(

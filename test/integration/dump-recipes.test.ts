@@ -107,7 +107,7 @@ for (const program of ["postgres", "mariadb"] as const) {
       ],
       { timeoutMs: TIMEOUT_MS },
     );
-    t.same(output.trim().split("\n"), [
+    t.strictSame(output.trim().split("\n"), [
       "a dump without access fails",
       "a dump during the load fails",
       "CREATE ROLE shop;",

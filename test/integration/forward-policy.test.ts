@@ -21,11 +21,14 @@ t.test(
           .trim()
           .split("\n");
       };
-      t.same(await rulesAfter(":"), ["-P FORWARD DROP"]);
+      t.strictSame(await rulesAfter(":"), ["-P FORWARD DROP"]);
       const spared = ["-i docker+", "-o docker+", "-i br-+", "-o br-+"].map(
         match => `-A FORWARD ${match} -j ACCEPT`,
       );
-      t.same(await rulesAfter("nft add table ip docker-bridges"), ["-P FORWARD DROP", ...spared]);
+      t.strictSame(await rulesAfter("nft add table ip docker-bridges"), [
+        "-P FORWARD DROP",
+        ...spared,
+      ]);
     }
   },
 );

@@ -47,7 +47,7 @@ async function cli(...args: string[]): Promise<RunResult> {
 
 t.test("up makes separate hosts", { skip }, async t => {
   await lab.up(UP);
-  t.same(
+  t.strictSame(
     lab.hosts().map(host => [host.name, host.addr]),
     [
       ["m1", "10.77.0.1"],
@@ -207,7 +207,7 @@ t.test("a loss of power ends all programs at once, and keeps the disk", { skip }
   await host.poweroff();
   t.equal(await farewells(), said, "a host without power cannot say farewell");
   t.notOk(host.isPoweredOn());
-  t.same(await Promise.all([host.pid(), host.enginePid(), host.link()]), [null, null, null]);
+  t.strictSame(await Promise.all([host.pid(), host.enginePid(), host.link()]), [null, null, null]);
   t.notOk(pids.some(pid => pid !== null && isRunning(pid)));
   t.ok(Number(inside) > 0);
   t.notOk(existsSync(`/sys/fs/cgroup/memory/${hostScope(lab.dir, "m2")}`));
@@ -225,7 +225,7 @@ t.test("the client's MAC address does not leave with the port of a host", { skip
   const { stdout } = await lab.asClient(["ip", "link"]);
   const addresses = stdout.match(/link\/ether \S+/g) ?? [];
   t.ok(addresses.length > lab.hosts().length);
-  t.same([...new Set(addresses)], addresses);
+  t.strictSame([...new Set(addresses)], addresses);
 });
 
 t.test("a cut link remains cut after a restart of the host", { skip }, async t => {
@@ -294,11 +294,11 @@ t.test("down removes everything of the lab, and nothing else", { skip }, async t
   const hosts = lab.hosts();
   const pids = await Promise.all(hosts.flatMap(host => [host.pid(), host.enginePid()]));
   await lab.down();
-  t.same(leftovers(lab.dir), []);
+  t.strictSame(leftovers(lab.dir), []);
   t.notOk(pids.some(pid => pid === null || isRunning(pid)));
   t.ok(isRunning(stranger.pid ?? 0));
   await lab.down();
-  t.same(await lab.hosts(), []);
+  t.strictSame(await lab.hosts(), []);
   t.throws(() => lab.host("m1"), /there is no lab/);
   t.match(await cli("status"), { code: 1, stdout: /no lab is up/ });
 });
@@ -312,7 +312,7 @@ t.test("down removes an unfinished lab", { skip }, async t => {
     await eventually(() => existsSync(join(lab.dir, "m1", seen)), { what: seen });
     up.kill("SIGKILL");
     await lab.down();
-    t.same(leftovers(lab.dir), [], `a command interrupted at ${seen} leaves nothing behind`);
+    t.strictSame(leftovers(lab.dir), [], `a command interrupted at ${seen} leaves nothing behind`);
   }
 });
 
@@ -325,5 +325,5 @@ t.test("down removes a lab without its records", { skip }, async t => {
   await t.rejects(lab.down(), /is not a lab's folder/);
   t.notOk(isRunning(pid ?? 0));
   rmSync(lab.dir, { recursive: true });
-  t.same(leftovers(lab.dir), []);
+  t.strictSame(leftovers(lab.dir), []);
 });

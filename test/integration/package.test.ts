@@ -74,7 +74,7 @@ t.test("contains the program, its runtime, unit, documents and completions", asy
   const unit = await output("cat", join(prefix, "lib/systemd/system/swarmd.service"));
   t.match(unit, /^ExecStart=\/usr\/local\/bin\/swarmd daemon$/m);
   t.ok(existsSync(join(prefix, "lib/systemd/system/swarmd.socket")));
-  t.same(readdirSync(join(prefix, "share/doc/swarmd")).sort(), [
+  t.strictSame(readdirSync(join(prefix, "share/doc/swarmd")).sort(), [
     "CHANGELOG.md",
     "LICENSE",
     "README.md",
@@ -237,7 +237,7 @@ t.test("the Debian package can be installed, upgraded, removed and purged", asyn
   const dpkg = (...args: string[]): Promise<string> =>
     output("dpkg", `--root=${root}`, "--force-depends", "--force-bad-path", ...args);
   await dpkg("--install", made.debian);
-  t.same(calls(), ["deb-systemd-invoke start swarmd.service"]);
+  t.strictSame(calls(), ["deb-systemd-invoke start swarmd.service"]);
   const unit = readFileSync(join(root, "lib/systemd/system/swarmd.service"), "utf8");
   t.match(unit, /^ExecStart=\/usr\/bin\/swarmd daemon$/m);
   const data = join(root, "var/lib/swarmd/node.json");
@@ -246,9 +246,9 @@ t.test("the Debian package can be installed, upgraded, removed and purged", asyn
   const settings = join(root, "etc/swarmd/swarmd.yaml");
   writeFileSync(settings, "log-level: debug\n");
   await dpkg("--install", made.debian);
-  t.same(calls(), ["deb-systemd-invoke restart swarmd.service"]);
+  t.strictSame(calls(), ["deb-systemd-invoke restart swarmd.service"]);
   await dpkg("--remove", "swarmd");
-  t.same(calls(), ["deb-systemd-invoke stop swarmd.service"]);
+  t.strictSame(calls(), ["deb-systemd-invoke stop swarmd.service"]);
   t.ok(existsSync(data), "removing the package keeps the cluster's data");
   t.equal(readFileSync(settings, "utf8"), "log-level: debug\n");
   t.notOk(existsSync(join(root, "usr/lib/swarmd")));

@@ -113,10 +113,10 @@ t.test("other volumes, later jobs and a user's pause disturb no pause", async t 
   disk.paused.add("held");
   disk.onCall = call => call === "past events" && disk.start("late", ["data"]);
   await pause(() => {
-    t.same([...disk.paused], ["held", "db"]);
+    t.strictSame([...disk.paused], ["held", "db"]);
     runJob(disk, "other");
   });
-  t.same([...disk.paused], ["held"]);
+  t.strictSame([...disk.paused], ["held"]);
 });
 
 /** Looks like the command with which containerd starts an exec, and waits as that of a frozen one does. */
@@ -134,7 +134,7 @@ t.test("an exec that has frozen while it started does not prolong the pause", as
   const other = frozenExec(t, `other-${process.pid}`);
   disk.lock = once(frozenExec(t, id), "exit");
   await pause(() => undefined);
-  t.same([[...disk.paused], other.signalCode], [[], null]);
+  t.strictSame([[...disk.paused], other.signalCode], [[], null]);
 });
 
 t.test("the same at the limit, while the daemon does nothing", async t => {
@@ -145,7 +145,7 @@ t.test("the same at the limit, while the daemon does nothing", async t => {
   const server = createServer((_, answer) => void ended.then(() => answer.writeHead(204).end()));
   const deps = { engine: disk.engine, engineSocket: `${engineSocket}.late`, clock: realClock };
   server.listen(deps.engineSocket).unref();
-  const work = async (): Promise<void> => void t.same(await ended, [null, "SIGKILL"]);
+  const work = async (): Promise<void> => void t.strictSame(await ended, [null, "SIGKILL"]);
   await whilePaused({ names: ["data"], limitMs: 1 }, work, deps, signal);
 });
 
@@ -211,7 +211,7 @@ t.test("a shadow copy touches no unchanged file, and none behind a link", { skip
   const before = changedAt();
   sh('cd "$1"; rm link; mkdir link; echo 3 >link/small', source);
   await shadowCopy();
-  t.same(changedAt(), before);
+  t.strictSame(changedAt(), before);
   t.equal(sh(DESCRIBE_FILES, copy), sh(DESCRIBE_FILES, source));
 });
 

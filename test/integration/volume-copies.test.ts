@@ -173,7 +173,7 @@ t.test(
     writeFileSync(join(target(), "stale"), "of an older copy");
     const changes =
       'cd "$1"; echo two >same-second; rm gone; rm y; echo else >y; chmod 600 deep/er/file';
-    t.same(await move(() => void sh(changes, source)), DONE);
+    t.strictSame(await move(() => void sh(changes, source)), DONE);
     t.equal(sh(DESCRIBE_FILES, target()), sh(DESCRIBE_FILES, source));
     t.match(sh(DESCRIBE_FILES, target()), /sparse: 1/);
   },
@@ -182,7 +182,7 @@ t.test(
 t.test("a move finds files with the same size and time, and keeps new holes", { skip }, async t => {
   const { source, target, move } = world(t);
   sh(MAKE_BUILD, source);
-  t.same(await move(() => void sh(`${REPLACE_BUILD}\n${MAKE_HOLES}`, source)), DONE);
+  t.strictSame(await move(() => void sh(`${REPLACE_BUILD}\n${MAKE_HOLES}`, source)), DONE);
   t.equal(sh(DESCRIBE_FILES, target()), sh(DESCRIBE_FILES, source));
   t.ok(Number(sh('du -sk "$1" | cut -f1', target())) < 1024);
 });
@@ -225,7 +225,7 @@ t.test("a move finds writes through mapped memory, which change no time", { skip
   library.func("int munmap(void *, size_t)")(page, SIZE);
   await copy(null);
   await install();
-  t.same(readFileSync(join(target(), "mapped")), Buffer.alloc(SIZE, 3));
+  t.strictSame(readFileSync(join(target(), "mapped")), Buffer.alloc(SIZE, 3));
 });
 
 t.test("100,000 small files arrive", { skip }, async t => {
@@ -235,7 +235,7 @@ t.test("100,000 small files arrive", { skip }, async t => {
     'cd "$1"; for d in $(seq 100); do mkdir $d; (cd $d; seq 1000 | split -l 1 -a 3); done',
     source,
   );
-  t.same(await move(() => void sh('echo new >"$1/7/xaaa"', source)), DONE);
+  t.strictSame(await move(() => void sh('echo new >"$1/7/xaaa"', source)), DONE);
   const summary = 'cd "$1"; find . -type f | wc -l; tar --sort=name --mtime=@0 -c . | sha256sum';
   t.equal(sh(summary, target()), sh(summary, source));
   t.match(sh(summary, target()), /^100000\n/);
@@ -255,7 +255,7 @@ t.test("a copy that breaks off is never installed, and its stage goes", { skip }
   a.disk.containers.clear();
   await copy(null);
   t.match(await install(true), { state: "failed", error: /not empty/ });
-  t.same(readdirSync(target()), ["old"]);
+  t.strictSame(readdirSync(target()), ["old"]);
   const { answers } = hostOf("b", b.disk).host;
   await answers["keep-stages"]({ kind: "keep-stages", ids: [] }, signal);
   t.equal(b.disk.volumes.size, 1, "the next daemon removes the stage when the move has ended");
@@ -318,9 +318,9 @@ t.test("a damaged or hostile archive changes nothing", { skip }, async t => {
       what,
     );
   }
-  t.same(readdirSync(target()), ["old"]);
+  t.strictSame(readdirSync(target()), ["old"]);
   t.equal(sh('cd "$1"; stat -c "%n %h" *; cat file', out), "file 1\nsecret\n");
-  t.same([...b.disk.volumes.keys()], ["data"]);
+  t.strictSame([...b.disk.volumes.keys()], ["data"]);
   t.match(await unpack(whole), { state: "done" });
   t.ok(existsSync(join(target(), "g")));
 });
@@ -350,7 +350,7 @@ t.test("a manifest travels with its data, and never describes other data", { ski
   await Directory.use(source, root => saveManifest(root, { ...NO_MANIFEST, image: "one" }));
   await move();
   await Directory.use(target(), hideManifest);
-  t.same([await manifestOf(target()), sh('ls -A "$1"', target())], ["one", "a\n"]);
+  t.strictSame([await manifestOf(target()), sh('ls -A "$1"', target())], ["one", "a\n"]);
   await unpack(execFileSync("tar", ["-c", "a"], { cwd: source }));
   t.equal(await manifestOf(target()), undefined);
 });

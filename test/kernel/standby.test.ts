@@ -65,7 +65,7 @@ t.test("a standby on a stock kernel", async t => {
   await until("the service has stopped", async () => (await write()) === null);
   await off;
   t.equal(await until("the service fails over", write), home.name);
-  t.same(
+  t.strictSame(
     missingIn(await third.sh("swarmd exec db.1 cat /data/log"), writes),
     [],
     "a shutdown loses no write",
@@ -99,9 +99,9 @@ t.test("a standby on a stock kernel", async t => {
   );
   const log = await home.sh(`cat /var/lib/docker/volumes/${kept}/_data/log`);
   const earlier = writes.filter(({ answer }) => answer === home.name);
-  t.same(missingIn(log, earlier), [], "the pool has kept each write through the power cut");
+  t.strictSame(missingIn(log, earlier), [], "the pool has kept each write through the power cut");
 
   await swarmd("volume", "move", "--yes", "data");
   t.equal(await until("the service is back", write), home.name);
-  t.same(missingIn(await swarmd("exec", "db.1", "cat", "/data/log"), writes), lost);
+  t.strictSame(missingIn(await swarmd("exec", "db.1", "cat", "/data/log"), writes), lost);
 });

@@ -24,10 +24,10 @@ t.test("the audit log names who changed what, and managers that are silent", asy
   const created = "m1's socket | POST /services/create | shop_web | accepted";
   const scaled = "m2's socket | POST /services/{ref}/update | shop_web | accepted";
   await until("both managers answer", async () => (await log()).stderr === "");
-  t.same(lines((await log()).stdout), [created, scaled]);
+  t.strictSame(lines((await log()).stdout), [created, scaled]);
   await m2.stop();
   const isAlone = (text: string): boolean =>
     text.startsWith("the requests to m2 are missing: The swarm does not have a leader.");
   await until("m1 answers without a leader", async () => isAlone((await log()).stderr));
-  t.same(lines((await log()).stdout), [created]);
+  t.strictSame(lines((await log()).stdout), [created]);
 });

@@ -64,7 +64,7 @@ t.test("a cluster of processes", async t => {
     const before = await census(lab.hosts());
     await m1.swarmd(["service", "scale", "--detach", "app=6"]);
     await untilRunning(m1, "app", 6);
-    t.same(await disturbances(lab, before), [], "no container was stopped or restarted");
+    t.strictSame(await disturbances(lab, before), [], "no container was stopped or restarted");
     await m1.swarmd(["service", "scale", "--detach", "app=4"]);
     await until("two have ended", async () => (await census(lab.hosts())).length === 4);
   });
@@ -89,7 +89,7 @@ t.test("a cluster of processes", async t => {
       return (await serviceOf(m1, "app")).UpdateStatus?.State === "rollback_completed";
     });
     const images = (await untilRunning(m1, "app", 4)).map(task => task.Spec.ContainerSpec?.Image);
-    t.same(images, [APP, APP, APP, APP]);
+    t.strictSame(images, [APP, APP, APP, APP]);
   });
 
   await t.test("a service on a schedule runs at its time", async t => {
@@ -118,7 +118,7 @@ t.test("a cluster of processes", async t => {
     });
     const host = hosts.get(task?.NodeID ?? "") ?? m1;
     const id = task?.Status.ContainerStatus?.ContainerID ?? "";
-    t.same(await runInContainer(host.socketPath, id, ["sh", "-c", "echo $COLOUR; exit 3"]), {
+    t.strictSame(await runInContainer(host.socketPath, id, ["sh", "-c", "echo $COLOUR; exit 3"]), {
       output: "blue\n",
       exitCode: 3,
     });
@@ -160,7 +160,7 @@ t.test("a cluster of processes", async t => {
     await until("the others have ended", async () => (await census(lab.hosts())).length === 4);
     const before = await census(lab.hosts());
     await killLeader();
-    t.same(await disturbances(lab, before), []);
+    t.strictSame(await disturbances(lab, before), []);
   });
 
   await t.test("a manager that was demoted and promoted while it was away joins again", async t => {
@@ -186,7 +186,7 @@ t.test("a cluster of processes", async t => {
       "the task has ended",
       async () => (await census(lab.hosts())).length === before.length,
     );
-    t.same(await disturbances(lab, before), []);
+    t.strictSame(await disturbances(lab, before), []);
   });
 
   await t.test("each due time has one run while leaders are killed", async t => {
@@ -213,7 +213,7 @@ t.test("a cluster of processes", async t => {
     });
     await m1.swarmd(["cron", "suspend", "tick"]);
     const due = (await runs()).map(({ dueMs }) => dueMs ?? 0);
-    t.same(
+    t.strictSame(
       due,
       due.map((_, i) => (due[0] ?? 0) - i * everyMs),
       "a run has started at each due time",

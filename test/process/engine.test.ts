@@ -96,7 +96,7 @@ t.test("the list of networks is filtered, as stack rm needs it", async t => {
     const found = await engine.docker(signal).listNetworks({ filters: JSON.stringify(filters) });
     return found.map(({ Name }) => Name);
   };
-  t.same(await names({ label: ["com.docker.stack.namespace=s"] }), []);
-  t.same(await names({ name: ["host"] }), ["host"]);
-  t.same(await names({}), ["bridge", "host", "none", "docker_gwbridge"]);
+  t.strictSame(await names({ label: ["com.docker.stack.namespace=s"] }), []);
+  t.strictSame(await names({ name: ["host"] }), ["host"]);
+  t.strictSame(await names({}), ["bridge", "host", "none", "docker_gwbridge"]);
 });

@@ -16,17 +16,17 @@ t.test("a forced cluster gets the settings of the request, and keeps the others"
   const said = await m1.swarmd([...force, "--autolock", "--task-history-limit", "9"]);
   const [key = ""] = /SWMKEY-\S+/.exec(said) ?? [];
   const spec = await specOf();
-  t.has(spec, {
+  t.hasStrict(spec, {
     EncryptionConfig: { AutoLockManagers: true },
     Orchestration: { TaskHistoryRetentionLimit: 9 },
     Dispatcher: { HeartbeatPeriod: 7e9 },
   });
 
   await m1.swarmd(force);
-  t.same(await specOf(), spec, "without flags nothing changes, and the lock stays");
+  t.strictSame(await specOf(), spec, "without flags nothing changes, and the lock stays");
   await m1.stop();
   await m1.start();
-  t.has(await api(m1, "GET", "/info"), { Swarm: { LocalNodeState: "locked" } });
+  t.hasStrict(await api(m1, "GET", "/info"), { Swarm: { LocalNodeState: "locked" } });
   await api(m1, "POST", "/swarm/unlock", { UnlockKey: key });
-  t.same(await specOf(), spec, "the printed key unlocks it");
+  t.strictSame(await specOf(), spec, "the printed key unlocks it");
 });

@@ -23,7 +23,7 @@ t.test("two of four managers remain, and later hand over to a third", async t =>
   const force = ["init", "--force-new-cluster"];
   await t.rejects(m2.swarmd(force), /manager m1 .* has a newer state/);
   await m1.swarmd(force);
-  t.same((await nodeOf(m1, "m1")).Spec.Labels, { last: "write" });
+  t.strictSame((await nodeOf(m1, "m1")).Spec.Labels, { last: "write" });
 
   await m3.start();
   for (const name of ["m2", "m3"])

@@ -30,5 +30,5 @@ t.test("a manager that boots from an older snapshot of its disk votes again", as
   await m1.kill();
   await write("with-its-vote");
   t.ok(await api(m3, "GET", "/configs/after-the-snapshot"));
-  t.has(await nodeOf(m3, "m3"), { ID, Spec: { Role: "manager" } });
+  t.hasStrict(await nodeOf(m3, "m3"), { ID, Spec: { Role: "manager" } });
 });

@@ -39,7 +39,7 @@ t.test("the command serves the page until Ctrl-C", async t => {
   const service = await fetch(`${address}api/services/web`, { headers });
   t.match(await service.json(), { Spec: { Name: "web" } });
   program.kill("SIGINT");
-  t.same(await ended, [0, null]);
+  t.strictSame(await ended, [0, null]);
 });
 
 t.test("the page shows 5,000 tasks on 200 hosts", { skip: browserBlocker() }, async t => {
@@ -67,9 +67,9 @@ t.test("the page shows 5,000 tasks on 200 hosts", { skip: browserBlocker() }, as
 
   await page.fill("header input", "w19");
   t.equal(await page.locator(".host").count(), 9, "the search for w19 shows w19 and w190 to w197");
-  t.same(browser.complaints, []);
+  t.strictSame(browser.complaints, []);
   const away = browser.urls.filter(url => !/^(http|ws):\/\/127\.0\.0\.1:/.test(url));
-  t.same(away, [], "the page asks no other machine");
+  t.strictSame(away, [], "the page asks no other machine");
 });
 
 t.test("texts of users stay text, and a task has a shell", { skip: browserBlocker() }, async t => {
@@ -95,7 +95,7 @@ t.test("texts of users stay text, and a task has a shell", { skip: browserBlocke
   await page.locator(".terminal textarea").pressSequentially("hello");
   await page.getByText(/hello/).first().waitFor();
   t.ok(cluster.engine.requests.includes(`POST /containers/${CONTAINER_ID}/exec`));
-  t.same(browser.complaints, []);
+  t.strictSame(browser.complaints, []);
 });
 
 t.test("a change needs a confirmation of its plan", { skip: browserBlocker() }, async t => {
@@ -153,7 +153,7 @@ t.test("a schedule runs and pauses on request", { skip: browserBlocker() }, asyn
   await page.getByRole("button", { name: "Suspend the schedule…" }).waitFor();
   await press("Run now");
   await page.getByText(/^running, /).waitFor();
-  t.same(browser.complaints, []);
+  t.strictSame(browser.complaints, []);
 });
 
 t.test("backups and replicas by load are shown", { skip: browserBlocker() }, async t => {
@@ -179,7 +179,7 @@ t.test("backups and replicas by load are shown", { skip: browserBlocker() }, asy
   store.put({ op: "patch", table: "services", id, fields: { spec } });
   await browser.go(`#/services/${id}`);
   await page.getByText(/^\d+ of 2\.\.10/).waitFor();
-  t.same(browser.complaints, []);
+  t.strictSame(browser.complaints, []);
 });
 
 t.test("a stack is deployed, changed and removed", { skip: browserBlocker() }, async t => {
@@ -269,7 +269,7 @@ t.test("sites are listed with their certificates", { skip: browserBlocker() }, a
   await page.getByText("Sites and ports").waitFor();
   const { height = 0 } = (await page.getByRole("link", { name: host }).boundingBox()) ?? {};
   t.ok(height > 0 && height < 30, `a host name stays on one line: ${height} pixels`);
-  t.same(browser.complaints, []);
+  t.strictSame(browser.complaints, []);
 });
 
 t.test("a compose project has only actions that work", { skip: browserBlocker() }, async t => {
@@ -294,13 +294,17 @@ t.test("a compose project has only actions that work", { skip: browserBlocker() 
   };
   const actions = (): Promise<string[]> => page.locator("main > .tools button").allTextContents();
   await open("web", "shop_web:swarmd-build");
-  t.same(await actions(), ["Scale…", "Restart…"], "a build has no other version to choose");
+  t.strictSame(await actions(), ["Scale…", "Restart…"], "a build has no other version to choose");
   await open("api", "exporter:1", { "swarmd.with": "web" });
-  t.same(await actions(), ["New image…", "Restart…"], "a companion has no replicas of its own");
+  t.strictSame(
+    await actions(),
+    ["New image…", "Restart…"],
+    "a companion has no replicas of its own",
+  );
 
   await browser.go("#/stacks/shop");
   await page.getByText("swarmd compose up").waitFor();
-  t.same(await actions(), ["Remove…"]);
+  t.strictSame(await actions(), ["Remove…"]);
 });
 
 t.test("settings, secrets and events are shown", { skip: browserBlocker() }, async t => {
@@ -327,7 +331,7 @@ t.test("settings, secrets and events are shown", { skip: browserBlocker() }, asy
   for (const name of ["db-password", "site.conf", "web-data"]) await page.getByText(name).waitFor();
   await browser.go("#/events");
   await page.getByRole("cell", { name: "secret db-password" }).waitFor();
-  t.same(browser.complaints, []);
+  t.strictSame(browser.complaints, []);
 
   const json = { message: "there is no leader" };
   await page.route("**/swarmd/v1/volumes?*", route => route.fulfill({ status: 503, json }), {
@@ -460,10 +464,10 @@ t.test(
     });
     const hoursAgo = (name: string) =>
       Math.round((Date.now() / 1_000 - Number(new URL(url).searchParams.get(name))) / 3_600);
-    t.same(
+    t.strictSame(
       [hoursAgo("since"), hoursAgo("swarmd-until")],
       [PAGE_HOURS_AGO.gap, PAGE_HOURS_AGO.slow],
     );
-    t.same(browser.complaints, []);
+    t.strictSame(browser.complaints, []);
   },
 );

@@ -87,7 +87,7 @@ t.test("a service whose plan blocks every leader can be removed", async t => {
     return (await tasksOf(m1, "web")).some(task => task.Status.State === "running");
   });
   const services = await api<{ Spec: { Name: string } }[]>(m1, "GET", "/services");
-  t.same(
+  t.strictSame(
     services.map(({ Spec }) => Spec.Name),
     ["web"],
   );

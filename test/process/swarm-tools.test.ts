@@ -20,7 +20,7 @@ t.test("tools for swarm mode", async t => {
     for (const _ of [1, 2]) await service("update", "--image", "swarmd/app:2", "app");
     type Shown = { Spec: object; PreviousSpec: object; Version: { Index: number } };
     const shown = await api<Shown>(m1, "GET", "/services/app");
-    t.same(shown.PreviousSpec, shown.Spec);
+    t.strictSame(shown.PreviousSpec, shown.Spec);
     await t.rejects(service("rollback", "app"), /a rollback would not change app/);
     const rollback = `/services/app/update?version=${shown.Version.Index}&rollback=previous`;
     await api(m1, "POST", rollback, shown.Spec);

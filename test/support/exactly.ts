@@ -1,5 +1,5 @@
 /**
- * A pattern for `t.match` and `t.has`: a list with these items, and no others. With a plain array,
+ * A pattern for `t.match`: a list with these items, and no others. With a plain array,
  * tap compares only the beginning of the list, so `[]` accepts every list.
  */
 export function exactly(items: readonly unknown[]): object {

@@ -253,8 +253,12 @@ async function rollingUpgrade(t: Test, lab: Lab): Promise<void> {
     const [volume] = await api<VolumeView[]>(m1, "GET", "/swarmd/v1/volumes");
     return volume?.hostname === home && volume?.state === "in use";
   });
-  t.same(await disturbances(lab, before), [], "the upgrade stops no container");
-  t.same([load.failed, load.errors], [0, []], `none of ${load.answers.length} requests fails`);
+  t.strictSame(await disturbances(lab, before), [], "the upgrade stops no container");
+  t.strictSame(
+    [load.failed, load.errors],
+    [0, []],
+    `none of ${load.answers.length} requests fails`,
+  );
   t.equal(sent - received, 0, `none of ${sent} datagrams between tasks is lost`);
   const gapMs = Math.round(writer.longestGapAfter(startMs));
   t.ok(gapMs < LONGEST_GAP_MS, `the longest time without a successful write is ${gapMs} ms`);
@@ -300,7 +304,11 @@ async function addSiteAndKey(t: Test, lab: Lab): Promise<(t: Test) => Promise<vo
   const visitor = new CurlVisitor(lab.clientCommand.bind(lab), SITE, addrs);
   return async t => {
     const answers = await visitor.stop();
-    t.same([...new Set(answers)], ["200"], `none of ${answers.length} requests to the site fails`);
+    t.strictSame(
+      [...new Set(answers)],
+      ["200"],
+      `none of ${answers.length} requests to the site fails`,
+    );
     t.equal(await laptop.must("docker", "service", "ls", "--format", "{{.Name}}"), "site");
     const next = `new.${SITE}`;
     await m1.exec([
@@ -345,7 +353,7 @@ async function restoreBackup(t: Test, lab: Lab, file: string, objects: unknown):
   for (const host of lab.hosts()) if (host.role === "manager") await host.stop();
   await w1.swarmd(["restore", file, "--advertise-addr", w1.addr]);
   t.equal(await versionOf(w1), OWN_VERSION);
-  t.same(await objectsOf(w1), objects);
+  t.strictSame(await objectsOf(w1), objects);
   await untilRunning(w1, "app", 2);
   await untilRunning(w1, "site", 2);
 }

@@ -22,7 +22,7 @@ export async function testManagers(t: Test, lab: Lab): Promise<void> {
       const count = ["exec", "-i", replica, "wc", "-l"];
       for (const program of ["docker", "swarmd"]) {
         const { code, stdout, stderr } = await ada.run([program, ...count], lines);
-        t.same([code, stdout.trim(), stderr], [0, "50000", ""], `${program} in ${replica}`);
+        t.strictSame([code, stdout.trim(), stderr], [0, "50000", ""], `${program} in ${replica}`);
       }
     }
     const copied = "docker cp web.1:/bin/busybox - | tar xO | cmp - $(which busybox)";

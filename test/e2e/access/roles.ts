@@ -57,7 +57,7 @@ export async function testRoles(t: Test, lab: Lab): Promise<void> {
     t.equal(await done(dev, "docker service ls --format '{{.Name}}'"), "shop_web");
     t.match(await done(dev, "docker stack ps shop"), /shop_web\.2 .*Running/);
     const nodes = await done(dev, "docker service ps shop_web --format '{{.Node}}'");
-    t.same(nodes.split("\n").sort(), ["m1", "w1"]);
+    t.strictSame(nodes.split("\n").sort(), ["m1", "w1"]);
     for (const replica of ["shop_web.1", "shop_web.2"]) {
       t.equal(await done(dev, `docker exec ${replica} cat /run/secrets/key /conf`), "k\nc");
       t.equal(await done(dev, `docker cp ${replica}:/bin/busybox - | tar t`), "busybox");

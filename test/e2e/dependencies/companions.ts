@@ -73,7 +73,7 @@ export async function testCompanions(t: Test, lab: Lab): Promise<void> {
     await must(next, "service", "scale", "-d", "web=3");
     await leader.start();
     await untilPaired(next, 3);
-    t.same(await disturbances(lab, before), []);
+    t.strictSame(await disturbances(lab, before), []);
     await must(next, "update", "--dispatcher-heartbeat", "5s");
   });
 

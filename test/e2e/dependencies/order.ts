@@ -90,7 +90,7 @@ export async function testOrder(t: Test, lab: Lab): Promise<void> {
   await t.test("an unchanged step is not repeated", async t => {
     const [before] = await tasksOf(host, "shop_migrate");
     await deploy();
-    t.same(
+    t.strictSame(
       (await tasksOf(host, "shop_migrate")).map(({ ID }) => ID),
       [before?.ID],
     );

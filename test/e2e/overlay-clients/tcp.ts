@@ -46,7 +46,7 @@ export async function testTcpClients(t: Test, rig: OverlayRig): Promise<void> {
     expected.push(event);
     for (const [addr, events] of clients.flatMap(one => Object.entries(one.events))) {
       await until(`${event} from ${addr}`, () => events.length >= expected.length);
-      t.same(events, expected, addr);
+      t.strictSame(events, expected, addr);
     }
   };
   const isAppConnected = async (): Promise<boolean> =>

@@ -58,7 +58,7 @@ t.test("requests on new and on kept connections are counted within 1 %", async t
   isOver = true;
   await visiting;
   const figures = [...first, ...(await rig.proxy.takeFigures())];
-  t.same([...statuses], [200, 500]);
+  t.strictSame([...statuses], [200, 500]);
   for (const site of [KEPT, FRESH]) {
     const own = figures.filter(({ name }) => name === site);
     for (const [i, expected] of [sent, Math.floor(sent / 2)].entries()) {

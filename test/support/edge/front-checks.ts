@@ -172,7 +172,10 @@ t.test("others can be refused, except for challenges and health checks", async t
     t.equal(await seenAs(`${scheme}://${SHOP}/`, forger), "403 forbidden");
   }
   t.equal((await visit(`http://${SHOP}/.well-known/acme-challenge/a`, forger)).text, "a.thumb");
-  t.same(await visit(`http://192.0.2.1${HEALTH_PATH}`, forger), { status: 200, text: "ok\n" });
+  t.strictSame(await visit(`http://192.0.2.1${HEALTH_PATH}`, forger), {
+    status: 200,
+    text: "ok\n",
+  });
 });
 
 t.test("without certificates, only a proxy's word leads to HTTPS", async t => {
@@ -188,7 +191,7 @@ t.test("a drained host fails the health check, and serves on", async t => {
   rig.setAccount("thumb", { isDrained: true, front: { ...NO_FRONT, trusted: ["127.0.1.0/24"] } });
   await answers(`http://192.0.2.1${HEALTH_PATH}`, 503);
   t.equal((await visit(`https://${SHOP}/`)).status, 200);
-  t.same(rig.processes(), behindProxy, "no further setting has needed a reload");
+  t.strictSame(rig.processes(), behindProxy, "no further setting has needed a reload");
   await rig.proxy.clear();
   await rig.end();
 });

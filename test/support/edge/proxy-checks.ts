@@ -102,10 +102,10 @@ t.test("programs get the visitor's headers, but not forged addresses", async t =
 t.test("challenges are answered at both ports, and HTTP leads to HTTPS", async t => {
   for (const scheme of ["http", "https"]) {
     const seen = await visit(`${scheme}://${SHOP}/.well-known/acme-challenge/abc`);
-    t.same(seen, { status: 200, text: "abc.thumb" });
+    t.strictSame(seen, { status: 200, text: "abc.thumb" });
   }
   const seen = await visit(`http://${SHOP}/a?b`, { headers: { Host: `${SHOP}:80` } });
-  t.same(seen, { status: 308, text: `https://${SHOP}/a?b` });
+  t.strictSame(seen, { status: 308, text: `https://${SHOP}/a?b` });
   t.match(
     await rig.logged(SHOP, ({ path }) => path === "/a"),
     exactly([{ status: 308, problem: /^$/ }]),
@@ -211,7 +211,7 @@ t.test("a request waits for a program that does not listen yet", async t => {
   await eventually(() => refusals() >= before + 4, { what: "connections are refused" });
   await routeTo(createServer(program("late")), 6);
   t.match(await Promise.all([read, write]), exactly([{ text: /^late/ }, { text: /^late/ }]));
-  t.same(delivered.filter(line => line.includes("/late/")).sort(), [
+  t.strictSame(delivered.filter(line => line.includes("/late/")).sort(), [
     "GET /late/read",
     "POST /late/write",
   ]);
@@ -219,7 +219,7 @@ t.test("a request waits for a program that does not listen yet", async t => {
 
 t.test("what the proxy refuses is logged with the reason", async t => {
   const { status, headers } = await visitWithHeaders(`https://${SHOP}/cookies`);
-  t.same([status, headers["x-swarmd-own"]], [502, undefined]);
+  t.strictSame([status, headers["x-swarmd-own"]], [502, undefined]);
   t.match(
     await rig.logged(SHOP, ({ path }) => path === "/cookies"),
     exactly([{ problem: /above 15 KB/ }]),
@@ -293,7 +293,7 @@ t.test("programs may speak HTTPS and gRPC", async t => {
     t.equal(String(await once(call, "data")), word, "each message is passed on at once");
   }
   const [status] = await once(call.end(), "status");
-  t.same([status.code, status.metadata.get("user_id")], [grpc.status.OK, ["7"]]);
+  t.strictSame([status.code, status.metadata.get("user_id")], [grpc.status.OK, ["7"]]);
   const error = await new Promise(done =>
     client.makeUnaryRequest("/s/no", same, same, Buffer.of(), done),
   );
@@ -327,7 +327,7 @@ t.test("names and certificates change without a reload", async t => {
   const files = () => readdirSync(rig.dir).filter(name => name.endsWith(".pem"));
   await eventually(() => files().length === 2, { what: "their keys are deleted" });
   t.equal(await subjectAt("site0.example.com"), "");
-  t.same(pids(), firstPids);
+  t.strictSame(pids(), firstPids);
 });
 
 t.test("a full folder is named, and holds up no change", async t => {
@@ -394,7 +394,7 @@ t.test("a reload spares the worker of a master that has no command line just the
   const signals = t.capture(process, "kill", process.kill);
   rig.setAccount("blank");
   await answers(`http://${SHOP}/.well-known/acme-challenge/abc`, "abc.blank");
-  t.same(new Set(signals.args().map(String)), new Set([`${firstPids[0]},SIGUSR2`]));
+  t.strictSame(new Set(signals.args().map(String)), new Set([`${firstPids[0]},SIGUSR2`]));
 });
 
 t.test("a refused or very long certificate concerns only its own name", async t => {
@@ -410,7 +410,7 @@ t.test("a refused or very long certificate concerns only its own name", async t 
   const before = pids();
   rig.set("late.example.com", PEM, blog);
   await answers("https://late.example.com/", "blog");
-  t.same(pids(), before, "later changes need no reload");
+  t.strictSame(pids(), before, "later changes need no reload");
 });
 
 t.test("a site gets HTTP/2 with its first gRPC service, and loses it with the last", async t => {
@@ -438,5 +438,5 @@ t.test("the proxy returns after a kill, follows its package, and leaves no key",
   await rig.proxy.clear();
   await eventually(() => pids().length === 0, { what: "the proxy has ended" });
   await rig.end();
-  t.same(readdirSync(rig.dir), []);
+  t.strictSame(readdirSync(rig.dir), []);
 });

@@ -75,7 +75,7 @@ t.test("a password", async t => {
   const [refused] = await rig.logged(STAGING, ({ status }) => status === 401);
   t.match(refused, { problem: /password/ });
   const headers = { Origin: "https://page.example.com", "Access-Control-Request-Method": "PUT" };
-  t.same(
+  t.strictSame(
     await visit(url, { method: "OPTIONS", headers }),
     { status: 204, text: "" },
     "a preflight",
@@ -141,7 +141,7 @@ t.test("a page of another origin calls with a password", { skip: browserBlocker(
   t.equal(await call("PUT", "ann:a"), "api");
   await call("PATCH", "ann:wrong");
   await call("DELETE", "ann:a", "include");
-  t.same([...methods], ["PUT"], "nothing else reaches the program");
+  t.strictSame([...methods], ["PUT"], "nothing else reaches the program");
 });
 
 t.test("a browser follows the redirect and logs in", { skip: browserBlocker() }, async t => {
@@ -196,7 +196,7 @@ t.test("maintenance, and its page while no task is ready", async t => {
   t.match(await visitWithHeaders(url), { text: /<h1>This site is unavailable/, headers: retry });
   rig.setSite({ id: STAGING, pem: PEM, routes: [staging], isInMaintenance: true, page });
   await answers(url, "<h1>Back soon");
-  t.same(await visit(url), { status: 503, text: shown });
+  t.strictSame(await visit(url), { status: 503, text: shown });
   const unready = { ...other, path: "/unready", port: 61_009 };
   rig.setSite({ id: STAGING, pem: PEM, routes: [staging, unready], page });
   await answers(url, "staging");
@@ -236,14 +236,14 @@ t.test("requests and errors are counted for each site, and for no other name", a
   ];
   for (const all of [(await rig.proxy.recentTraffic()).sites, await rig.proxy.totalTraffic()]) {
     const own = all.filter(one => /^(count|closed|stranger)/.test(one.site));
-    t.same(
+    t.strictSame(
       own
         .map(({ site, requests, errors }) => ({ site, requests, errors }))
         .sort((a, b) => b.requests - a.requests),
       expected,
     );
   }
-  t.same(rig.processes(), firstProcesses, "no rule has needed a reload");
+  t.strictSame(rig.processes(), firstProcesses, "no rule has needed a reload");
 });
 
 t.test("a reading up to now has a failure that has just followed another reading", async t => {

@@ -169,16 +169,16 @@ t.test("services and tasks get an address on each network, ingress first", async
   world.service("web", { ...on("a", "host", "b"), EndpointSpec: { Ports } });
   const task = world.task("web");
   world.plan();
-  t.same(world.vips("web"), ["in 10.0.1.2/24", "a 10.0.1.2/24", "b 10.0.1.2/24"]);
-  t.same(world.addresses(task), ["in 10.0.1.3/24", "a 10.0.1.3/24", "b 10.0.1.3/24"]);
-  t.same(world.at(task)?.networks[1]?.aliases, ["w"]);
+  t.strictSame(world.vips("web"), ["in 10.0.1.2/24", "a 10.0.1.2/24", "b 10.0.1.2/24"]);
+  t.strictSame(world.addresses(task), ["in 10.0.1.3/24", "a 10.0.1.3/24", "b 10.0.1.3/24"]);
+  t.strictSame(world.at(task)?.networks[1]?.aliases, ["w"]);
   t.equal(world.at(task)?.status.state, "pending");
 
   world.service("rr", { ...on("a"), EndpointSpec: { Mode: "dnsrr" } });
   const other = world.task("rr");
   world.plan();
-  t.same(world.vips("rr"), [], "with DNS round robin, a service has no virtual address");
-  t.same(world.addresses(other), ["a 10.0.1.4/24"]);
+  t.strictSame(world.vips("rr"), [], "with DNS round robin, a service has no virtual address");
+  t.strictSame(world.addresses(other), ["a 10.0.1.4/24"]);
 });
 
 t.test("on a network with IPv6, each owner has an address of both families", async t => {
@@ -191,18 +191,25 @@ t.test("on a network with IPv6, each owner has an address of both families", asy
   world.service("web", { ...on("a"), EndpointSpec: { Ports } });
   const task = world.task("web");
   world.plan();
-  t.same(world.vips("web"), ["in 10.4.0.2/24", "a 10.4.0.2/24", "a fd00:4::2/64"]);
-  t.same(world.addresses(task), ["in 10.4.0.3/24,fd00:4::2/64", "a 10.4.0.3/24,fd00:4::3/64"]);
+  t.strictSame(world.vips("web"), ["in 10.4.0.2/24", "a 10.4.0.2/24", "a fd00:4::2/64"]);
+  t.strictSame(world.addresses(task), [
+    "in 10.4.0.3/24,fd00:4::2/64",
+    "a 10.4.0.3/24,fd00:4::3/64",
+  ]);
   const tiny = [subnets[0], { subnet: "fd00:5::/126", gateway: "fd00:5::1" }];
   const small = new World({ id: "a", subnets: tiny.flatMap(one => one ?? []) });
   small.service("rr", { ...on("a"), EndpointSpec: { Mode: "dnsrr" } });
   const [first, second] = [small.task("rr"), small.task("rr")];
   small.plan();
-  t.same(small.addresses(first), ["a 10.4.0.2/24,fd00:5::2/126"]);
+  t.strictSame(small.addresses(first), ["a 10.4.0.2/24,fd00:5::2/126"]);
   t.equal(small.at(second)?.status.err, "no free IPv6 address on network a: 1 are in use");
   small.becomes(first, "failed");
   small.plan();
-  t.same(small.addresses(second), ["a 10.4.0.3/24,fd00:5::2/126"], "a task keeps its address");
+  t.strictSame(
+    small.addresses(second),
+    ["a 10.4.0.3/24,fd00:5::2/126"],
+    "a task keeps its address",
+  );
 });
 
 t.test("an update keeps ports and addresses that it still needs, and frees the others", async t => {
@@ -213,10 +220,10 @@ t.test("an update keeps ports and addresses that it still needs, and frees the o
   world.plan(true);
   world.update("web", on("b"));
   world.plan();
-  t.same(world.vips("web"), ["b 10.0.1.2/24"]);
+  t.strictSame(world.vips("web"), ["b 10.0.1.2/24"]);
   for (const id of ["x", "y"]) world.service(id, on("a", "c"));
   world.plan();
-  t.same([...world.owners().keys()].length, 5);
+  t.strictSame([...world.owners().keys()].length, 5);
 });
 
 t.test("a new task waits until ended tasks free their addresses", async t => {
@@ -226,7 +233,7 @@ t.test("a new task waits until ended tasks free their addresses", async t => {
   const tasks = [1, 2, 3, 4, 5, 6].map(() => world.task("web"));
   world.plan();
   const [first = "", last = ""] = [tasks[0], tasks[5]];
-  t.same(world.addresses(first), ["a 10.9.0.2/29"]);
+  t.strictSame(world.addresses(first), ["a 10.9.0.2/29"]);
   t.equal(world.at(last)?.status.state, "new");
   t.equal(world.at(last)?.status.err, "no free IPv4 address on network a: 5 are in use");
   world.becomes(first, "running");
@@ -234,9 +241,9 @@ t.test("a new task waits until ended tasks free their addresses", async t => {
   t.equal(world.at(last)?.status.state, "new", "without a free address the task waits");
   world.becomes(first, "failed");
   world.plan();
-  t.same(world.addresses(last), ["a 10.9.0.2/29"]);
+  t.strictSame(world.addresses(last), ["a 10.9.0.2/29"]);
   t.equal(world.at(last)?.status.err, "");
-  t.same(world.addresses(first), ["a 10.9.0.2/29"], "an ended task still shows its address");
+  t.strictSame(world.addresses(first), ["a 10.9.0.2/29"], "an ended task still shows its address");
 });
 
 t.test("all tasks of a service that waits for an address say so", async t => {
@@ -254,7 +261,7 @@ t.test("all tasks of a service that waits for an address say so", async t => {
   }
   world.store.put({ op: "delete", table: "services", id: "first" });
   world.plan();
-  t.same(world.vips("second"), ["a 10.9.0.2/30"]);
+  t.strictSame(world.vips("second"), ["a 10.9.0.2/30"]);
 });
 
 t.test("a service keeps its chosen port until its next allocation", async t => {
@@ -275,7 +282,7 @@ t.test("a service keeps its chosen port until its next allocation", async t => {
   });
   world.store.put(...plan.changes);
   world.plan();
-  t.same([portOf("a"), portOf("b")], [30_000, 30_001]);
+  t.strictSame([portOf("a"), portOf("b")], [30_000, 30_001]);
 });
 
 t.test("a published port moves when its service has given it up", async t => {
@@ -298,7 +305,7 @@ t.test("a published port moves when its service has given it up", async t => {
   const early = planner.plan(world.store.view, "proxy", { nowMs: 0, ids });
   t.match(early.notes, exactly([{ text: /port '80' is already in use by service 'web'/ }]));
   world.plan();
-  t.same([portOf("web"), portOf("proxy")], [undefined, 80]);
+  t.strictSame([portOf("web"), portOf("proxy")], [undefined, 80]);
 });
 
 t.test("published ports wait for an ingress network", async t => {
@@ -310,7 +317,7 @@ t.test("published ports wait for an ingress network", async t => {
   const pool = { id: "c", defaultAddrPool: ["10.0.0.0/8"], subnetSize: 24 };
   world.store.put(...createIngress(world.store.view, pool, "in"));
   world.plan();
-  t.same(world.vips("web"), ["in 10.0.0.2/24"]);
+  t.strictSame(world.vips("web"), ["in 10.0.0.2/24"]);
   t.equal(world.store.view.table("networks").get("in")?.vni, 4_096);
   t.equal(world.at(task)?.status.state, "pending");
 });
@@ -330,7 +337,7 @@ t.test("a pool gives each address of its range once, and no reserved one", async
   };
   const network = { ...aNetwork({ id: "n", subnets: [subnet] }), ...meta };
   t.equal(all(network).length, 13);
-  t.same(all({ ...network, spec: ranged }), [
+  t.strictSame(all({ ...network, spec: ranged }), [
     "10.1.0.8/28",
     "10.1.0.11/28",
     "10.1.0.12/28",
@@ -340,17 +347,17 @@ t.test("a pool gives each address of its range once, and no reserved one", async
   const six = { subnet: "fd00:1::/125", gateway: "fd00:1::3" };
   const dual = { ...network, subnets: [subnet, six] };
   t.equal(all(dual).length, 13);
-  t.same(
+  t.strictSame(
     all(dual, "ipv6"),
     ["1", "2", "4", "5", "6"].map(last => `fd00:1::${last}/125`),
   );
   const two = { ...network, subnets: [subnet, { subnet: "10.2.0.0/30", gateway: "10.2.0.1" }] };
   t.equal(all(two).at(-1), "10.2.0.2/30");
-  t.same(all({ ...network, subnets: [{ subnet: "fd00::/64", gateway: "fd00::1" }] }), []);
+  t.strictSame(all({ ...network, subnets: [{ subnet: "fd00::/64", gateway: "fd00::1" }] }), []);
   const pool = new AddressPool(network, "ipv4");
   const given = pool.take("a") ?? "";
   pool.release(given, "b");
-  t.same(pool.claim(given, "b", ""), { owner: "a" }, "only the owner can free an address");
+  t.strictSame(pool.claim(given, "b", ""), { owner: "a" }, "only the owner can free an address");
   pool.release(given, "a");
   t.not(pool.take("a"), given, "a freed address is not given out again at once");
 });
@@ -363,21 +370,25 @@ t.test("an ended task does not take back the address that its slot has left", as
     world.service("db", { ...on("a"), EndpointSpec: { Mode } });
     const first = world.task("db", 1);
     world.plan();
-    t.same(world.addresses(first), ["a 10.9.0.2/30"]);
+    t.strictSame(world.addresses(first), ["a 10.9.0.2/30"]);
     world.update("db", { EndpointSpec: { Mode } });
     world.becomes(first, "shutdown");
     const second = world.task("db", 1);
     world.plan();
     world.service("web", on("a"));
     world.plan();
-    t.same(world.vips("web"), ["a 10.9.0.2/30"], "the service has the network's only free address");
+    t.strictSame(
+      world.vips("web"),
+      ["a 10.9.0.2/30"],
+      "the service has the network's only free address",
+    );
     if (isNewLeader) world.lead();
     const remove = { desiredState: "remove" } as const;
     world.store.put({ op: "patch", table: "tasks", id: first, fields: remove });
     for (const id of [second, first]) world.store.put({ op: "delete", table: "tasks", id });
     world.service("late", on("a"));
     world.plan();
-    t.same(
+    t.strictSame(
       world.vips("late"),
       [],
       "the second service gets no address while the only one is in use",

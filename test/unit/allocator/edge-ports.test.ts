@@ -30,12 +30,12 @@ t.test("the edge gets a port for each port of the containers", async t => {
   const world = new World();
   world.add("shop", named("a.example"), [{ published: 61_000, target: 80 }]);
   const blog = world.add("blog", named("b.example,c.example,b.example:8080/api"));
-  t.same(allocateEdgePorts(world.store.view, blog), [
+  t.strictSame(allocateEdgePorts(world.store.view, blog), [
     { published: 61_001, target: 80 },
     { published: 61_002, target: 8080 },
   ]);
   const plain = world.add("plain", {});
-  t.same(allocateEdgePorts(world.store.view, plain), []);
+  t.strictSame(allocateEdgePorts(world.store.view, plain), []);
 });
 
 t.test("it gives way to ports that users publish, and keeps the others", async t => {
@@ -70,7 +70,7 @@ t.test("chosen numbers avoid the ports of the cluster itself", async t => {
   t.match(allocatePorts(view, web), {
     ports: exactly([{ PublishedPort: 30_002 }, { PublishedPort: 30_000 }]),
   });
-  t.same(allocateEdgePorts(view, web), [{ published: 61_001, target: 80 }]);
+  t.strictSame(allocateEdgePorts(view, web), [{ published: 61_001, target: 80 }]);
   const ports = [{ TargetPort: 80, PublishedPort: 30_001 }];
   const kept = allocatePorts(view, { ...web, endpoint: { ...web.endpoint, ports } });
   t.match(

@@ -34,7 +34,7 @@ t.test("labels that fix addresses", async t => {
     "swarmd.network.net.ipv4": "fd00::1",
     other: "1",
   });
-  t.same(
+  t.strictSame(
     read.map(({ kind, value }) => `${kind} ${value}`),
     ["ipv6 fd00:4::a", "mac 02:ab:00:00:00:01"],
   );
@@ -174,24 +174,24 @@ t.test("a task gets the address of its label, which no other task gets", async t
   t.notOk(given.has("10.4.0.9/24"), "no other task gets the fixed address");
   t.notOk(given.has("fd00:4::9/64"));
   world.plan("web");
-  t.same(world.addresses("t2"), ["10.4.0.9/24", "fd00:4::9/64"]);
+  t.strictSame(world.addresses("t2"), ["10.4.0.9/24", "fd00:4::9/64"]);
 });
 
 t.test("a service gets the virtual addresses of its labels", async t => {
   const world = new World();
   world.service("web", on({ "swarmd.network.net.vip": "10.4.0.200" }));
-  t.same(world.vips("web"), ["10.4.0.200/24", "fd00:4::2/64"]);
+  t.strictSame(world.vips("web"), ["10.4.0.200/24", "fd00:4::2/64"]);
   const Labels = { "swarmd.network.net.vip6": "fd00:4::beef" };
   const fields = { spec: { ...on(Labels), Name: "web" }, allocated: false };
   world.put({ op: "patch", table: "services", id: "web", fields });
   world.plan("web");
-  t.same(
+  t.strictSame(
     world.vips("web"),
     ["10.4.0.200/24", "fd00:4::beef/64"],
     "the service keeps its addresses",
   );
   world.service("late", on({ "swarmd.network.net.vip6": "fd00:4::2" }));
-  t.same(world.vips("late")[1], "fd00:4::2/64", "the address that it gave up is free");
+  t.strictSame(world.vips("late")[1], "fd00:4::2/64", "the address that it gave up is free");
 });
 
 t.test("a service takes its address away from a node that does not answer", async t => {
@@ -213,11 +213,11 @@ t.test("a service takes its address away from a node that does not answer", asyn
   const end = { desiredState: "shutdown" } as const;
   world.put({ op: "patch", table: "tasks", id: "t1", fields: end });
   world.task("t2", "web");
-  t.same(world.addresses("t2"), [], "a new task waits while the old task's node answers");
+  t.strictSame(world.addresses("t2"), [], "a new task waits while the old task's node answers");
   node("down");
   world.plan("web");
-  t.same(world.addresses("t2"), ["10.4.0.9/24", "fd00:4::9/64"]);
-  t.same(world.addresses("t1"), [], "the old task has lost the address");
+  t.strictSame(world.addresses("t2"), ["10.4.0.9/24", "fd00:4::9/64"]);
+  t.strictSame(world.addresses("t1"), [], "the old task has lost the address");
 });
 
 t.test("an address that is in use is refused with its owner", async t => {
@@ -271,7 +271,7 @@ t.test("a new service gets the address of a removed one when its task has ended"
   t.match(world.task("t2", "new")?.status.err, /in use by task t1 of service 'old'/);
   world.becomes("t1", "shutdown");
   world.plan("new");
-  t.same(world.addresses("t2"), ["10.4.0.9/24", "fd00:4::9/64"]);
+  t.strictSame(world.addresses("t2"), ["10.4.0.9/24", "fd00:4::9/64"]);
 
   const status = { state: "down", message: "", addr: "" } as const;
   const remove = { desiredState: "remove" } as const;
@@ -284,5 +284,9 @@ t.test("a new service gets the address of a removed one when its task has ended"
   const row = aTask({ id: "t3", serviceId: "again", serviceName: "new" });
   world.put({ op: "create", table: "tasks", row });
   world.plan("again");
-  t.same(world.addresses("t3"), ["10.4.0.9/24", "fd00:4::9/64"], "nobody waits for a lost host");
+  t.strictSame(
+    world.addresses("t3"),
+    ["10.4.0.9/24", "fd00:4::9/64"],
+    "nobody waits for a lost host",
+  );
 });

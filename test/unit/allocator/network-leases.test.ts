@@ -30,14 +30,14 @@ t.test("one node cannot lease the addresses of all networks", async t => {
   t.equal(count("n1"), LEASES_PER_NODE_MAX);
   const others = [take("n1", "ipv6"), take("n2", "ipv4")];
   await new Promise(resolve => setImmediate(resolve));
-  t.same(
+  t.strictSame(
     [count("n1"), count("n2")],
     [LEASES_PER_NODE_MAX + 1, 1],
     "each node has its own limit of leases",
   );
   stop.abort();
   await Promise.all([...tries, ...others]);
-  t.same(
+  t.strictSame(
     [count("n1"), count("n2")],
     [0, 0],
     "the leases of a request that was given up are removed",
@@ -71,5 +71,5 @@ t.test("leases are listed, and can be released", async t => {
   t.match(await run("network", "release", "lease1"), { out: "lease1\n", error: null });
 
   t.equal(await refusal(rig, "lease.release", { ref: "lease1" }), "done");
-  t.same(await rig.client.call("lease.list", {}, never), []);
+  t.strictSame(await rig.client.call("lease.list", {}, never), []);
 });

@@ -51,7 +51,7 @@ t.test("people reach the containers of their tasks, and no others", async t => {
   t.strictSame(JSON.parse(await get("view", "/containers/json?limit=1")), seen);
   t.strictSame(JSON.parse(await get("deploy", "/containers/json")), [list[1]]);
   t.match(await get("deploy", "/containers/shop_web.1/json"), /"KEY=secret"/);
-  t.same(JSON.parse(await get("view", `/v1.43/containers/${id}/json`)), {
+  t.strictSame(JSON.parse(await get("view", `/v1.43/containers/${id}/json`)), {
     Id: id,
     Config: { Env: ["KEY=(hidden)"], User: "(hidden)" },
   });
@@ -75,7 +75,7 @@ t.test("people reach the containers of their tasks, and no others", async t => {
   const guessed = await get("deploy", `/exec/${id}e2/json`);
   t.match(guessed, /No such exec instance/, "a command in a container of others");
   const asked = engine.requests.filter(one => one.includes("plain") || one.includes("blog"));
-  t.same(asked, [], "the Engine is not asked about others");
+  t.strictSame(asked, [], "the Engine is not asked about others");
 });
 
 t.test("the networks of the Engine are not for people", async t => {
@@ -86,7 +86,7 @@ t.test("the networks of the Engine are not for people", async t => {
     return `${status} ${text}`;
   };
   const list = JSON.parse((await port.ask("deploy", { method: "GET", path: "/networks" })).text);
-  t.same(list.map((one: { Name: string }) => one.Name).sort(), [
+  t.strictSame(list.map((one: { Name: string }) => one.Name).sort(), [
     "ingress",
     "shop_free",
     "shop_net",
@@ -95,7 +95,7 @@ t.test("the networks of the Engine are not for people", async t => {
   t.match(await ask("DELETE", "/networks/bridge"), /^404/);
   const create = await ask("POST", "/networks/create", { Name: "shop_x", Driver: "bridge" });
   t.match(create, /^403 .*only allowed for cluster admins/);
-  t.same(
+  t.strictSame(
     port.engine.requests.filter(one => one.includes("/networks")),
     [],
   );
@@ -143,7 +143,7 @@ t.test("a private image of others does not start without credentials", async t =
   await create("blog/app:1");
   await create("shop/app:1");
   await create("busybox:1");
-  t.same(offered, ["shop/app:1", "busybox:1"], "no image of another project is offered");
+  t.strictSame(offered, ["shop/app:1", "busybox:1"], "no image of another project is offered");
 });
 
 t.test("the feed shows a project's people only the project", async t => {
@@ -159,7 +159,7 @@ t.test("the feed shows a project's people only the project", async t => {
     return text.split("\n").filter(line => line !== "");
   };
   const ids = shown(somebody("view", "shop")).map(line => JSON.parse(line).object.id);
-  t.same(ids.filter(id => !id.startsWith("shop")).length, 1, "the node");
+  t.strictSame(ids.filter(id => !id.startsWith("shop")).length, 1, "the node");
   t.equal(ids.length, 9);
   t.notMatch(shown(somebody("view", "shop")).join(), /10\.0\.0\.1/);
   const taken = "address 10.0.1.9 of network edge is in use by service 'blog_web'";
@@ -181,7 +181,7 @@ t.test("events show a project's people only the project", async t => {
     timeMs: 0,
     attributes: { name },
   });
-  t.same(
+  t.strictSame(
     [event("service", "shop_web"), event("service", "blog_web"), event("node", "shop")].map(one => [
       seesEvent(ada, one),
       seesEvent(all, one),
@@ -194,7 +194,7 @@ t.test("events show a project's people only the project", async t => {
   );
   const line = (Type: string, service?: string): string =>
     JSON.stringify({ Type, Actor: { Attributes: { "com.docker.swarm.service.name": service } } });
-  t.same(
+  t.strictSame(
     [
       line("container", "shop_web"),
       line("container", "blog_web"),

@@ -14,5 +14,5 @@ t.test("a client of the cluster socket can inspect the row of a silent host", as
   });
   t.equal((await get(`${SELF_ID}/json`)).status, 404, "`docker inspect` goes on to the nodes");
   engine.json("GET /containers/own-unknown/json", { Id: "c1" });
-  t.same((await get("own-unknown/json")).body, { Id: "c1" });
+  t.strictSame((await get("own-unknown/json")).body, { Id: "c1" });
 });

@@ -35,20 +35,20 @@ function world(
 
 t.test("requests are found by time, person and project", async t => {
   const { log, dir, clock, objects } = world(t);
-  t.same(await objects(), [], "before the first one");
+  t.strictSame(await objects(), [], "before the first one");
   const beganMs = clock.nowMs();
   log.add(request("shop", { person: "ann", address: "10.0.0.9" }));
   log.add(request("shop_web"));
   clock.advance(1_000);
   log.add(request("shop_web.1.x", { person: "ann" }));
   log.add(request("shopping", { person: "bob" }));
-  t.same(await objects(), ["shop", "shop_web", "shop_web.1.x", "shopping"]);
-  t.same(await objects({ project: "shop" }), ["shop", "shop_web", "shop_web.1.x"]);
-  t.same(await objects({ person: "ann" }), ["shop", "shop_web.1.x"]);
+  t.strictSame(await objects(), ["shop", "shop_web", "shop_web.1.x", "shopping"]);
+  t.strictSame(await objects({ project: "shop" }), ["shop", "shop_web", "shop_web.1.x"]);
+  t.strictSame(await objects({ person: "ann" }), ["shop", "shop_web.1.x"]);
   const [file = ""] = await readdir(dir);
   // Some file systems count in whole seconds.
   await utimes(join(dir, file), beganMs / 1_000, beganMs / 1_000);
-  t.same(await objects({ sinceMs: beganMs + 1 }), ["shop_web.1.x", "shopping"]);
+  t.strictSame(await objects({ sinceMs: beganMs + 1 }), ["shop_web.1.x", "shopping"]);
   t.equal((await stat(join(dir, file))).mode & 0o777, 0o600);
   t.equal((await stat(dir)).mode & 0o777, 0o700);
   await appendFile(join(dir, file), '{"time":"2026-');
@@ -62,8 +62,8 @@ t.test("a project has its tasks, but no objects of a project with a longer name"
   const ofOther = ["shop.eu", "shop.eu_data", "shop.eu_tls.key"];
   for (const object of [...ofShop, ...ofOther]) log.add(request(object));
   log.add({ ...request("shop.1"), route: "/swarmd/v1/replicas/{ref}/release" });
-  t.same(await objects({ project: "shop" }), [...ofShop, "shop.1"]);
-  t.same(await objects({ project: "shop.eu" }), ofOther);
+  t.strictSame(await objects({ project: "shop" }), [...ofShop, "shop.1"]);
+  t.strictSame(await objects({ project: "shop.eu" }), ofOther);
 });
 
 t.test("old files go after 30 days, and the oldest ones above the limit of size", async t => {
@@ -105,13 +105,13 @@ t.test("a folder that cannot be written loses lines, and says so once", async t 
   await rm(dir);
   log.add(request("c"));
   await log.flushed();
-  t.same(told.at(-1), ["the audit log is written again", { missing: 2 }]);
-  t.same(await objects(), ["c"]);
+  t.strictSame(told.at(-1), ["the audit log is written again", { missing: 2 }]);
+  t.strictSame(await objects(), ["c"]);
   await rm(dir, { recursive: true });
   log.add(request("d"));
   await log.flushed();
   log.add(request("e"));
-  t.same(await objects(), ["e"], "the folder was removed");
+  t.strictSame(await objects(), ["e"], "the folder was removed");
   await chmod(dir, 0o700);
 });
 
@@ -123,8 +123,8 @@ t.test("pages of several managers are in order, and complete up to their end", a
     const { requests, until } = joinPages([first, second], limit);
     return [requests.map(({ time }) => time).join(""), until];
   };
-  t.same(times(), ["1233", "3"], "the first manager may have something at 4");
-  t.same(times(3), ["1233", "3"], "requests at the same time stay together");
-  t.same(times(1), ["1", "1"]);
-  t.same(joinPages([second]).until, null);
+  t.strictSame(times(), ["1233", "3"], "the first manager may have something at 4");
+  t.strictSame(times(3), ["1233", "3"], "requests at the same time stay together");
+  t.strictSame(times(1), ["1", "1"]);
+  t.strictSame(joinPages([second]).until, null);
 });

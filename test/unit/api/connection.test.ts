@@ -207,7 +207,7 @@ t.test("each request of a connection is checked, also if they arrive together", 
       if (size < all.length) await new Promise<void>(resolve => setImmediate(resolve));
     }
     await eventually(() => seen.text.endsWith("body"), { what: "what the Engine gives back" });
-    t.same(
+    t.strictSame(
       answers(seen.text),
       ["", "400", "400", "400", "200"],
       `requests in pieces of ${size} bytes get the same answers`,

@@ -29,9 +29,12 @@ t.test("an image is resolved by its registry, or else by the manager", async t =
   engine.json("GET /distribution/private:1/json", { message: "denied" }, 403);
   const Platforms = [{ Architecture: "amd64", OS: "linux" }];
   const Image = `db:latest@${DIGEST}`;
-  t.same(await resolve("db"), { Found: { Image, Platforms, Volumes: ["/data"] }, Reason: "" });
-  t.same(await resolve("private:1"), { Found: null, Reason: "denied" });
-  t.same(pulls, [[Image, "e30="]], "only what the registry confirms is pulled");
+  t.strictSame(await resolve("db"), {
+    Found: { Image, Platforms, Volumes: ["/data"] },
+    Reason: "",
+  });
+  t.strictSame(await resolve("private:1"), { Found: null, Reason: "denied" });
+  t.strictSame(pulls, [[Image, "e30="]], "only what the registry confirms is pulled");
   t.match(await resolve(FILES), { Found: { Image: FILES, Platforms: exactly(Platforms) } });
   t.match(await resolve(FILES.replace("/a:", "/b:")), { Found: null });
   t.match(await resolve("shop_web:swarmd-build"), { Found: null });
@@ -56,11 +59,11 @@ t.test("an archive may lack the layers of the image in use", async t => {
   });
   const load = async (base: string, skip: string): Promise<number> =>
     (await ask("POST", `/swarmd/v1/images/layers?${new URLSearchParams({ base, skip })}`)).status;
-  t.same(
+  t.strictSame(
     [await load("blog:1", "1"), await load(FILES, "-1"), await load(FILES, "1")],
     [400, 400, 200],
   );
-  t.same(asked, [[FILES, 1]]);
+  t.strictSame(asked, [[FILES, 1]]);
 });
 
 t.test("a user who is not an admin builds only on a base that its registry confirms", async t => {
@@ -82,12 +85,12 @@ t.test("a user who is not an admin builds only on a base that its registry confi
   const post = (path: string, json?: object) =>
     port.ask("ann", { method: "POST", path: `/swarmd/v1/images/${path}`, json });
   const find = (Pull: string) => post("base", { Layers: [DIGEST], Pull });
-  t.same(JSON.parse((await find(open)).text), { Base: { Image: open, Count: 1 } });
-  t.same(JSON.parse((await find(closed)).text), { Base: null });
+  t.strictSame(JSON.parse((await find(open)).text), { Base: { Image: open, Count: 1 } });
+  t.strictSame(JSON.parse((await find(closed)).text), { Base: null });
   t.equal((await find("open:1")).status, 400, "a tag may have moved");
-  t.same(pulled, [open]);
+  t.strictSame(pulled, [open]);
   const load = async (base: string) => (await post(`layers?base=${base}&skip=1`)).status;
-  t.same([await load(open), await load(closed), await load(DIGEST)], [200, 403, 403]);
+  t.strictSame([await load(open), await load(closed), await load(DIGEST)], [200, 403, 403]);
 });
 
 t.test("only a service of swarmd compose may mount the files of a project", async t => {

@@ -63,7 +63,7 @@ t.test("the Engine's copy of a cluster network is shown as that network", async 
   await ask("POST", `/networks/${Id}/disconnect`, { json: { Container: "c1" } });
   await ask("POST", `/networks/${Id.slice(0, 12)}/disconnect`, { json: { Container: "c1" } });
   const next = `/networks/${nextId}/disconnect`;
-  t.same(asked.splice(3), [next, next], "requests use the id of the Engine's new copy");
+  t.strictSame(asked.splice(3), [next, next], "requests use the id of the Engine's new copy");
   engine.json("GET /networks", [{ Name: "bridge", Id: "b".repeat(64) }, local]);
   const event = { Type: "network", Action: "connect", Actor: { ID: engineId } };
   engine.json("GET /events", event);
@@ -87,7 +87,7 @@ t.test("the Engine's copy of a cluster network is shown as that network", async 
   const started = { Type: "container", Action: "start", Actor: { ID: "c1", Attributes: own } };
   engine.json("GET /events", started);
   const filters = encodeURIComponent('{"type":["container"]}');
-  t.same((await ask("GET", `/events?until=1&filters=${filters}`)).body, {
+  t.strictSame((await ask("GET", `/events?until=1&filters=${filters}`)).body, {
     ...started,
     Actor: { ID: "c1", Attributes: { name: "web.1.t" } },
   });
@@ -97,7 +97,7 @@ t.test("the Engine's copy of a cluster network is shown as that network", async 
     "a worker lists the networks that it knows",
   );
   t.match(await list('{"driver":["overlay"]}'), exactly([shown]));
-  t.same(await list('{"scope":["global"]}'), []);
+  t.strictSame(await list('{"scope":["global"]}'), []);
   t.match((await ask("GET", `/networks/${Id}`)).body, { ...shown, Labels: {}, Options: {} });
 });
 
@@ -115,7 +115,7 @@ t.test("a container starts again although its network has left the Engine", asyn
     });
     lifecycle.asked.length = 0;
     t.equal((await ask("POST", "/containers/c1/start")).status, 204, message);
-    t.same(lifecycle.asked, [["attach", Id]]);
+    t.strictSame(lifecycle.asked, [["attach", Id]]);
   }
 });
 
@@ -124,9 +124,9 @@ t.test("a removed network is not shown while the Engine still has it", async t =
   const removed = { Name: "gone", Id: "e".repeat(64), Labels: { "swarmd.network.id": "gone-id" } };
   engine.json("GET /networks", [removed]);
   engine.json("GET /networks/gone", removed);
-  t.same((await ask("GET", "/networks")).body, []);
+  t.strictSame((await ask("GET", "/networks")).body, []);
   const { status, body } = await ask("GET", "/networks/gone");
-  t.same([status, body], [404, { message: "network gone not found" }]);
+  t.strictSame([status, body], [404, { message: "network gone not found" }]);
 });
 
 t.test("invalid cluster networks are refused, and filters hide the Engine's copy", async t => {
@@ -157,7 +157,7 @@ t.test("invalid cluster networks are refused, and filters hide the Engine's copy
   };
   engine.json("GET /networks", [twin]);
   const filters = encodeURIComponent('{"scope":["local"]}');
-  t.same(
+  t.strictSame(
     (await ask("GET", `/networks?filters=${filters}`)).body,
     [],
     "the Engine's copy of a cluster network is not listed as a network of its own",
@@ -243,7 +243,7 @@ t.test("a task shows its networks as Docker's types have them", async t => {
     NetworksAttachments: readonly { readonly Network: { readonly Spec: object } }[];
   };
   const [attachment] = task.NetworksAttachments;
-  t.same(Object.keys(attachment ?? {}).sort(), ["Addresses", "Network"]);
+  t.strictSame(Object.keys(attachment ?? {}).sort(), ["Addresses", "Network"]);
   const range = { Subnet: pool.Subnet, Range: pool.IPRange, Gateway: pool.Gateway };
   t.match(attachment?.Network, {
     Spec: {
@@ -305,10 +305,10 @@ t.test("a name in a filter can have anchors, as for the Engine", async t => {
       .map(({ Name }) => Name)
       .sort();
   };
-  t.same(await names("back"), ["back", "backup", "my-back"]);
-  t.same(await names("^back"), ["back", "backup"]);
-  t.same(await names("back$"), ["back", "my-back"]);
-  t.same(await names("^back$"), ["back"]);
+  t.strictSame(await names("back"), ["back", "backup", "my-back"]);
+  t.strictSame(await names("^back"), ["back", "backup"]);
+  t.strictSame(await names("back$"), ["back", "my-back"]);
+  t.strictSame(await names("^back$"), ["back"]);
 });
 
 t.test("network prune keeps networks that only hold a configuration", async t => {
@@ -322,7 +322,7 @@ t.test("network prune keeps networks that only hold a configuration", async t =>
       response.writeHead(204).end();
     });
   }
-  t.same((await ask("POST", "/networks/prune")).body, { NetworksDeleted: ["unused"] });
+  t.strictSame((await ask("POST", "/networks/prune")).body, { NetworksDeleted: ["unused"] });
 });
 
 t.test("a prune with filters keeps the gateway bridge and copies of shared networks", async t => {
@@ -342,11 +342,11 @@ t.test("a prune with filters keeps the gateway bridge and copies of shared netwo
     const query = encodeURIComponent(JSON.stringify(filters));
     return (await ask("POST", `/networks/prune?filters=${query}`)).body;
   };
-  t.same(await pruned({ "label!": ["keep"] }), { NetworksDeleted: ["old", "new"] });
+  t.strictSame(await pruned({ "label!": ["keep"] }), { NetworksDeleted: ["old", "new"] });
   for (const until of ["1h30m", "1600000000", "2020-06-01", "2020-06-01T10:00:00+02:00"]) {
-    t.same(await pruned({ until: [until] }), { NetworksDeleted: ["old", "labelled"] }, until);
+    t.strictSame(await pruned({ until: [until] }), { NetworksDeleted: ["old", "labelled"] }, until);
   }
-  t.same(await pruned({ until: ["2019-06-01"] }), { NetworksDeleted: null });
+  t.strictSame(await pruned({ until: ["2019-06-01"] }), { NetworksDeleted: null });
 });
 
 t.test("networks of the Engine can be used while the cluster has no leader", async t => {
@@ -363,7 +363,7 @@ t.test("networks of the Engine can be used while the cluster has no leader", asy
   t.match((await ask("GET", "/networks/own")).body, own);
   t.equal((await ask("POST", "/networks/create", { json: { Name: "own" } })).status, 201);
   t.equal((await ask("DELETE", "/networks/own")).status, 204);
-  t.same((await ask("POST", "/networks/prune")).body, { NetworksDeleted: ["own"] });
+  t.strictSame((await ask("POST", "/networks/prune")).body, { NetworksDeleted: ["own"] });
   // These may be networks of the cluster.
   for (const method of ["GET", "DELETE"]) {
     t.match(message(await ask(method, "/networks/other")), /^500 .*does not have a leader/);

@@ -41,8 +41,8 @@ t.test("clients learn of silent nodes once, and of refusals by their names", asy
   const client = new ApiClient(`unix://${api.socketPath}`, { warn: text => warnings.push(text) });
   t.teardown(() => client.close());
   await client.own("GET /swarmd/v1/usage", { isQuiet: true });
-  t.same(warnings, []);
-  t.same(await client.own("GET /swarmd/v1/images"), []);
+  t.strictSame(warnings, []);
+  t.strictSame(await client.own("GET /swarmd/v1/images"), []);
   await client.own("POST /swarmd/v1/images/prune");
   t.match(warnings, { length: 1, 0: /^no answer from node .*: it is away\n\u00fc$/ });
 

@@ -58,7 +58,7 @@ async function manager(t: Test): Promise<Port> {
       const json = { Name: name, Role: role, PublicKey: publicKeyPem };
       const { body } = await ask(api.socketPath, "POST", "/swarmd/v1/access", { json });
       const { rootPem, certificatePem, hosts } = body as AccessGrant;
-      t.same(hosts, [`tcp://${addr}`]);
+      t.strictSame(hosts, [`tcp://${addr}`]);
       return { ca: rootPem, cert: certificatePem, key, trustsAll: false };
     },
     remove: name => ask(api.socketPath, "DELETE", `/swarmd/v1/access/${name}`),

@@ -52,7 +52,7 @@ t.test("Node.js warns of no leak", async t => {
   t.teardown(() => process.off("warning", note));
   engine.on("POST /containers/a/stop", (_request, response) => response.writeHead(204).end());
   t.equal((await ask("POST", "/containers/a/stop")).status, 204);
-  t.same(warnings, []);
+  t.strictSame(warnings, []);
 });
 
 t.test("bodies of any length are streamed in both directions", async t => {
@@ -226,7 +226,7 @@ t.test("a client that offers HTTP/2 gets an answer by HTTP/1.1", async t => {
   const { api, engine } = await managerRig(t);
   const headers = { Connection: "Upgrade, HTTP2-Settings", Upgrade: "h2c", "HTTP2-Settings": "" };
   const reply = await ask(api.socketPath, "GET", "/v1.41/services", { headers });
-  t.same([reply.status, reply.body], [200, []]);
+  t.strictSame([reply.status, reply.body], [200, []]);
   const made = await ask(api.socketPath, "POST", "/v1.41/configs/create", {
     headers,
     json: { Name: "c", Data: "eA==" },
@@ -253,7 +253,7 @@ t.test("requests about the cluster work without an Engine", async t => {
     Swarm: { LocalNodeState: "active", ControlAvailable: true },
   });
   const ping = await ask(api.socketPath, "GET", "/_ping");
-  t.same([ping.status, ping.headers["api-version"]], [200, "1.41"]);
+  t.strictSame([ping.status, ping.headers["api-version"]], [200, "1.41"]);
   t.equal((await ask(api.socketPath, "GET", "/services")).status, 200);
   const reply = await new Promise<http.IncomingMessage>((resolve, reject) => {
     const headers = { Connection: "Upgrade", Upgrade: "tcp" };
@@ -308,7 +308,7 @@ t.test("closing ends all open connections", async t => {
   await eventually(() => engine.requests.includes("UPGRADE /session"), { what: "the tunnel" });
   await api.server.close();
   await eventually(() => closed.length === 2, { what: "both to end" });
-  t.same([...closed].sort(), ["stream", "tunnel"]);
+  t.strictSame([...closed].sort(), ["stream", "tunnel"]);
 });
 
 t.test("swarmd's own labels and variables of containers are hidden", async t => {
@@ -321,13 +321,13 @@ t.test("swarmd's own labels and variables of containers are hidden", async t => 
     response.writeHead(200, { "Content-Type": "application/json" }).end(body);
   });
   const reply = await ask("GET", "/containers/a/json");
-  t.same(reply.body, {
+  t.strictSame(reply.body, {
     Env: [`A={"a":"x",${own}}`],
     Labels: { a: "x", "com.docker.swarm.task": "" },
   });
   const list = `[{"Labels":{${own}}},{"Labels":{${own},"z":"1"}},{"Labels":${said}}]`;
   engine.on("GET /containers/json", (_request, response) => void response.end(list));
-  t.same(
+  t.strictSame(
     (await ask("GET", "/containers/json?all=1")).text,
     '[{"Labels":{}},{"Labels":{"z":"1"}},{"Labels":{"a":"x","com.docker.swarm.task":""}}]',
   );
@@ -358,8 +358,8 @@ t.test("the filter is-task selects containers of tasks", async t => {
   );
   await list({ "is-task": { true: true }, label: { "a=b": true } });
   t.equal(asked, 'filters={"label":{"a=b":true,"com.docker.swarm.task":true}}');
-  t.same(await list({ "is-task": ["false"] }), others);
-  t.same(await list({ "is-task": ["false"] }, "&limit=1"), others.slice(0, 1));
+  t.strictSame(await list({ "is-task": ["false"] }), others);
+  t.strictSame(await list({ "is-task": ["false"] }, "&limit=1"), others.slice(0, 1));
   t.equal(
     asked,
     'filters={"is-task":["false"]}&limit=0&all=1',
@@ -397,7 +397,7 @@ t.test("a plain container joins a cluster network", async t => {
     "404 network m not found",
     "after the network was brought to the node, the client gets the Engine's second answer",
   );
-  t.same(
+  t.strictSame(
     lifecycle.asked,
     [["attach", `m${"0".repeat(24)}`]],
     "the network was brought to the node before the second try",
@@ -411,7 +411,7 @@ t.test("a plain container joins a cluster network", async t => {
   });
   const json = { Image: "i", HostConfig: { NetworkMode: "m" } };
   await ask("POST", "/containers/create", { json });
-  t.same(JSON.parse(created), {
+  t.strictSame(JSON.parse(created), {
     Image: "i",
     HostConfig: { NetworkMode: "m", Dns: ["10.0.1.1"], DnsOptions: ["attempts:2"] },
   });
@@ -426,7 +426,7 @@ t.test("a plain container joins a cluster network", async t => {
   await startOn("bridge");
   engine.json("GET /networks", [{ Name: "own", Id: "c".repeat(64) }]);
   await ask("POST", "/containers/create", { json: { HostConfig: { NetworkMode: "own" } } });
-  t.same(
+  t.strictSame(
     lifecycle.asked,
     [["attach", "m"]],
     "a worker asks the managers for the network only if the Engine lacks it",

@@ -45,7 +45,7 @@ t.test("a document with too many values is refused before it is parsed", async t
     );
   }
   const strings = ['"\\\\"', '"\\\\\\""', '",{["', '"\\",{"'].join(",");
-  t.same(
+  t.strictSame(
     parseJson(`[${strings}]`),
     ["\\", '\\"', ",{[", '",{'],
     "brackets, commas and quotes inside strings have no meaning",
@@ -61,10 +61,10 @@ t.test("query parameters are read as Docker reads them", async t => {
   const query = (text: string): URLSearchParams => new URLSearchParams(text);
   const filters = (raw: string, strict = true): string =>
     refusal(() => filtersParam(query(`filters=${encodeURIComponent(raw)}`), strict));
-  t.same(filtersParam(query("filters=null")), {});
+  t.strictSame(filtersParam(query("filters=null")), {});
   const names = JSON.stringify({ name: Array.from({ length: 1_001 }, (_, i) => `n${i}`) });
   t.match(filters(names), /filter name has 1001 values, at most 1000 are allowed/);
-  t.same(filtersParam(query('filters={"a":{"x":true},"b":["y"],"c":null}')), {
+  t.strictSame(filtersParam(query('filters={"a":{"x":true},"b":["y"],"c":null}')), {
     a: ["x"],
     b: ["y"],
     c: [],
@@ -111,14 +111,14 @@ t.test("fields that the client's API version lacks are ignored", async t => {
   };
   const at = (minor: number, newest = 56): object =>
     specOfVersion(spec, { major: 1, minor }, { major: 1, minor: newest });
-  t.same(at(56), spec, "a new client gets the spec as it was stored");
-  t.same(
+  t.strictSame(at(56), spec, "a new client gets the spec as it was stored");
+  t.strictSame(
     at(41, 41),
     spec,
     "a client of the Engine's newest version gets the spec as it was stored",
   );
   t.match(at(41), { TaskTemplate: { ContainerSpec: { Sysctls: { a: "b" } } } });
-  t.same(at(40), {
+  t.strictSame(at(40), {
     Mode: {},
     TaskTemplate: {
       ContainerSpec: {
@@ -132,7 +132,7 @@ t.test("fields that the client's API version lacks are ignored", async t => {
       Placement: { MaxReplicas: 4 },
     },
   });
-  t.same(at(39, 41), {
+  t.strictSame(at(39, 41), {
     Mode: {},
     TaskTemplate: {
       ContainerSpec: {

@@ -47,7 +47,7 @@ t.test("a line names the object, also of a request that creates or removes it", 
   await ask("GET", "/secrets");
   await ask("POST", "/networks/create", { json: { Name: "shop", Driver: "overlay" } });
   await eventually(() => api.logged[4], { what: "five lines" });
-  t.same(api.logged, [
+  t.strictSame(api.logged, [
     { method: "POST", route: "/services/create", object: "web", status: 201 },
     { method: "DELETE", route: "/services/{ref}", object: "web", status: 200 },
     { method: "DELETE", route: "/services/{ref}", object: ID, status: 404 },
@@ -79,7 +79,7 @@ t.test("a person is named, and what she was refused, but not once a second", asy
   for (let i = 0; i < 5; i += 1) get("/v1.41/nodes", 403);
   const refused = { person: "ann", address: "10.0.0.9", method: "GET", route: "/nodes" };
   await eventually(() => lines[0], { what: "a line" });
-  t.same(lines, [{ ...refused, object: "", status: 403 }]);
+  t.strictSame(lines, [{ ...refused, object: "", status: 403 }]);
   clock.advance(600_000);
   get("/v1.41/nodes", 403);
   await eventually(() => lines[1], { what: "another line, ten minutes later" });

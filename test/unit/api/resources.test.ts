@@ -40,7 +40,7 @@ t.test("a service can be created, read, updated and removed", async t => {
   const updated = await ask("POST", `/services/${ID}/update?version=${version}`, {
     json: labelled,
   });
-  t.same([updated.status, updated.body], [200, { Warnings: null }]);
+  t.strictSame([updated.status, updated.body], [200, { Warnings: null }]);
   t.equal(
     message(await ask("POST", `/services/${ID}/update?version=${version}`, { json: SPEC })),
     "500 rpc error: code = Unknown desc = update out of sequence",
@@ -50,7 +50,7 @@ t.test("a service can be created, read, updated and removed", async t => {
     list.body,
     exactly([{ ServiceStatus: { RunningTasks: 0, DesiredTasks: 1, CompletedTasks: 0 } }]),
   );
-  t.same([(await ask("DELETE", "/services/web")).status], [200]);
+  t.strictSame([(await ask("DELETE", "/services/web")).status], [200]);
   t.equal(message(await ask("GET", `/services/${ID}`)), `404 service ${ID} not found`);
 });
 
@@ -65,7 +65,7 @@ t.test("defaults are shown when asked for", async t => {
     MaxFailureRatio: 0,
     Order: "stop-first",
   };
-  t.same((shown.body as { Spec: object }).Spec, {
+  t.strictSame((shown.body as { Spec: object }).Spec, {
     Name: "web",
     Labels: {},
     TaskTemplate: {
@@ -128,7 +128,7 @@ t.test("a spec is returned in Docker's form", async t => {
     },
   });
   const { ContainerSpec } = (Spec as { TaskTemplate: { ContainerSpec: object } }).TaskTemplate;
-  t.same(ContainerSpec, { Image: "app:1", Init: false, DNSConfig: {}, Isolation: "default" });
+  t.strictSame(ContainerSpec, { Image: "app:1", Init: false, DNSConfig: {}, Isolation: "default" });
   t.notOk("Bogus" in Spec);
 });
 
@@ -225,7 +225,7 @@ t.test("secrets and configs can be created, read, updated and removed", async t 
     );
     const list = (await ask("GET", `/${noun}s?filters={"name":["on"]}`)).body as object[];
     const Data = noun === "secret" ? undefined : "aHVudGVyMg==";
-    t.same(
+    t.strictSame(
       list.map(row => (row as { Spec: object }).Spec),
       [{ Name: "one", Labels: {}, ...(Data === undefined ? {} : { Data }) }],
     );
@@ -234,7 +234,10 @@ t.test("secrets and configs can be created, read, updated and removed", async t 
       `400 invalid ${noun} version`,
     );
     const deleted = await ask("DELETE", `/${noun}s/one`);
-    t.same([deleted.status, deleted.text, deleted.headers["content-length"]], [204, "", undefined]);
+    t.strictSame(
+      [deleted.status, deleted.text, deleted.headers["content-length"]],
+      [204, "", undefined],
+    );
     t.equal(message(await ask("DELETE", `/${noun}s/one`)), `404 ${noun} one not found`);
   }
 });
@@ -260,7 +263,7 @@ t.test("the list of networks contains those of the cluster and of the Engine", a
   });
   const local = { Name: "mine", Driver: "bridge" };
   t.match((await ask("POST", "/networks/create", { json: local })).body, { Id: "local" });
-  t.same(
+  t.strictSame(
     bodies.map(text => JSON.parse(text)),
     [local],
     "the Engine's answer is unchanged",
@@ -272,13 +275,13 @@ t.test("the list of networks contains those of the cluster and of the Engine", a
     );
     return (reply.body as { Name: string }[]).map(network => network.Name);
   };
-  t.same(await names({}), ["back", "bridge"]);
-  t.same(
+  t.strictSame(await names({}), ["back", "bridge"]);
+  t.strictSame(
     await names({ driver: ["overlay"], label: ["a=b"] }),
     ["back", "bridge"],
     "networks that the Engine has filtered are not filtered again",
   );
-  t.same(await names({ scope: { local: true } }), ["bridge"]);
+  t.strictSame(await names({ scope: { local: true } }), ["bridge"]);
   t.match((await ask("GET", "/networks/back")).body, {
     Id,
     Scope: "swarm",
@@ -306,7 +309,7 @@ t.test("the list of networks contains those of the cluster and of the Engine", a
   engine.json("GET /networks", own);
   engine.on("DELETE /networks/m", (_request, response) => response.writeHead(204).end());
   engine.json("DELETE /networks/b", { message: "has active endpoints" }, 403);
-  t.same((await ask("POST", "/networks/prune")).body, { NetworksDeleted: ["back", "mine"] });
+  t.strictSame((await ask("POST", "/networks/prune")).body, { NetworksDeleted: ["back", "mine"] });
   t.notMatch(
     engine.requests.join(),
     /DELETE [^,]*networks\/[gp]\b/,
@@ -315,7 +318,7 @@ t.test("the list of networks contains those of the cluster and of the Engine", a
   engine.json("POST /networks/prune", { NetworksDeleted: ["old"] });
   // Only the Engine reads a time without minutes.
   const until = encodeURIComponent('{"until":["2020-01-02T15"]}');
-  t.same((await ask("POST", `/networks/prune?filters=${until}`)).body, {
+  t.strictSame((await ask("POST", `/networks/prune?filters=${until}`)).body, {
     NetworksDeleted: ["old"],
   });
   engine.json("GET /networks", [{ Name: "bridge", Id: "b" }]);
@@ -325,7 +328,7 @@ t.test("the list of networks contains those of the cluster and of the Engine", a
     "the request for a removed network goes to the Engine",
   );
   lifecycle.become("inactive");
-  t.same(await names({}), ["bridge"]);
+  t.strictSame(await names({}), ["bridge"]);
 });
 
 t.test("logs have Docker's frames", async t => {
@@ -359,7 +362,7 @@ t.test("logs have Docker's frames", async t => {
     "/v1.42/services/web/logs?stdout=1&stderr=1&tail=5&since=2.5&timestamps=1",
   );
   t.equal(reply.headers["content-type"], "application/vnd.docker.multiplexed-stream");
-  t.same(frames(reply.text), [
+  t.strictSame(frames(reply.text), [
     [1, "2023-11-14T22:13:20.000000001Z out\n"],
     [2, "2023-11-14T22:13:20.000000001Z err\n"],
     [3, "Error grabbing logs: node n2 is not available\n"],
@@ -446,7 +449,7 @@ t.test("an image that only this manager has gets the digest of its content", asy
   const known = { Descriptor: { digest: `sha256:${"b".repeat(64)}` } };
   engine.json("GET /distribution/team/app/json", known);
   t.match((await ask("GET", "/distribution/team/app/json")).body, known);
-  t.same(
+  t.strictSame(
     asked,
     ["team/app:latest", "gone:1"],
     "if the registry answers, the images of the cluster are not searched",
@@ -472,7 +475,7 @@ t.test("an image that only this manager has gets the digest of its content", asy
   const again = { Name: "web", TaskTemplate: { ContainerSpec: { Image: "team/app" } } };
   const path = `/services/web/update?ownImage=true&version=${store.view.serviceByName("web")?.version}`;
   t.match(await ask("POST", path, { json: again }), { status: 200 });
-  t.same(taskOf("web"), before, "an unchanged image without a platform gets none");
+  t.strictSame(taskOf("web"), before, "an unchanged image without a platform gets none");
 
   const forMac = {
     ContainerSpec: { Image: `mac:1@${digest}` },
@@ -513,7 +516,7 @@ t.test("clients see an image without the digest of its content, and keep it", as
   };
   const { TaskTemplate } = (await read()).Spec;
   t.equal(TaskTemplate.ContainerSpec.Image, "app:2");
-  t.same(TaskTemplate.Placement, { MaxReplicas: 2 });
+  t.strictSame(TaskTemplate.Placement, { MaxReplicas: 2 });
   await update();
   t.equal(storedImage(store, "web"), first);
   t.match(store.view.serviceByName("web")?.spec.TaskTemplate, { Placement });
@@ -541,7 +544,7 @@ t.test("a paused update has swarm mode's message, and its cause beside it", asyn
     const { body } = await ask("GET", "/services/web");
     const { UpdateStatus } = body as { UpdateStatus: object };
     const { State, Message, Reason: told } = UpdateStatus as Readonly<Record<string, string>>;
-    t.same([State, Message, told], [state, shown, Reason]);
+    t.strictSame([State, Message, told], [state, shown, Reason]);
   }
 });
 
@@ -598,7 +601,7 @@ t.test("fields that Go always prints are present", async t => {
   await ask("POST", "/services/create", { json });
   const { body } = await ask("GET", "/services/web");
   const { Spec } = body as { Spec: { TaskTemplate: { ContainerSpec: { Privileges: object } } } };
-  t.same(Spec.TaskTemplate.ContainerSpec.Privileges, {
+  t.strictSame(Spec.TaskTemplate.ContainerSpec.Privileges, {
     CredentialSpec: null,
     SELinuxContext: { Disable: true, User: "", Role: "", Type: "", Level: "" },
   });
@@ -635,18 +638,22 @@ t.test("past events arrive in order, in one answer", async t => {
       .map(line => (JSON.parse(line) as { Type: string }).Type);
   const path = `/events?since=${before}&until=${until}`;
   const all = await ask("GET", path);
-  t.same(types(all), ["container", "service", "secret", "image"]);
+  t.strictSame(types(all), ["container", "service", "secret", "image"]);
   t.match(
     all.text,
     /"Actor":\{"ID":"[0-9a-z]{25}","Attributes":\{"name":"web","by":"a user of \w+'s socket"\}\},"scope":"swarm","time":\d+,"timeNano":\d{19}\}/,
   );
-  t.same(types(await ask("GET", `${path}&filters={"type":["secret"]}`)), [
+  t.strictSame(types(await ask("GET", `${path}&filters={"type":["secret"]}`)), [
     "container",
     "secret",
     "image",
   ]);
   const local = await ask("GET", `${path}&filters={"type":["container"]}`);
-  t.same(types(local), ["container", "image"], "the filter selects only events of the Engine");
+  t.strictSame(
+    types(local),
+    ["container", "image"],
+    "the filter selects only events of the Engine",
+  );
   const { ID } = (await ask("GET", "/services/web")).body as { ID: string };
   for (const part of [ID.slice(0, 12), "we", "other"]) {
     const found = types(await ask("GET", `${path}&filters={"service":["${part}"]}`));
@@ -674,7 +681,7 @@ t.test("a stream begins with the past events in order, and repeats none", async 
   response.on("error", () => undefined);
   await eventually(() => text.includes("volume"), { what: "the new event" });
   const types = [...text.matchAll(/"Type":"(\w+)"/g)].map(([, type]) => type);
-  t.same(types, ["container", "service", "image", "volume"]);
+  t.strictSame(types, ["container", "service", "image", "volume"]);
   request.destroy();
 });
 
@@ -733,7 +740,7 @@ t.test("long lists are sent in parts", async t => {
   }
   const reply = await ask("GET", "/tasks");
   t.equal(reply.headers["transfer-encoding"], "chunked");
-  t.same(
+  t.strictSame(
     (reply.body as { ID: string }[]).map(task => task.ID),
     ids,
   );

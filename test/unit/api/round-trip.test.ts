@@ -63,7 +63,7 @@ async function checkFields(t: Test, kind: Kind): Promise<void> {
         faults.push(`${path}: sent ${JSON.stringify(value)}, got ${JSON.stringify(got)}`);
     }
   }
-  t.same(faults, []);
+  t.strictSame(faults, []);
 }
 
 async function newestRig(t: Test): Promise<ManagerRig> {

@@ -71,7 +71,7 @@ t.test("an Engine that refuses older versions sets the minimum for all routes", 
   const commandLine = new ApiClient(`unix://${api.socketPath}`);
   t.teardown(() => commandLine.close());
   t.match(await commandLine.get("/info"), { ID: "ENGINE", Swarm: { LocalNodeState: "active" } });
-  t.same(await commandLine.get("/services"), []);
+  t.strictSame(await commandLine.get("/services"), []);
 });
 
 t.test("the minimum is read again after an upgrade or restart of the Engine", async t => {
@@ -92,7 +92,7 @@ t.test("the minimum is read again after an upgrade or restart of the Engine", as
       response.writeHead(200, { "Api-Version": "1.52", Server: `Docker/${release}` }).end("OK");
     });
     clock.advance(60_000);
-    t.same((await client.identity()).minApiVersion, { major: 1, minor: min });
+    t.strictSame((await client.identity()).minApiVersion, { major: 1, minor: min });
   }
 });
 
@@ -228,7 +228,7 @@ t.test("init and join read Docker's requests", async t => {
   const init = await ask("POST", "/swarm/init", {
     json: { ...listen, Spec: { Orchestration: { TaskHistoryRetentionLimit: 2 } } },
   });
-  t.same([init.status, init.body], [200, SELF_ID]);
+  t.strictSame([init.status, init.body], [200, SELF_ID]);
   const join = { ...listen, RemoteAddrs: ["10.0.0.2", "[fd00::1]:99", "fd00::2"], JoinToken: "x" };
   t.equal((await ask("POST", "/swarm/join", { json: join })).status, 200);
   t.match(
@@ -275,7 +275,7 @@ t.test("a manager can leave only by force", async t => {
   t.match(await leave("?force=1"), /^200/);
   lifecycle.become("worker");
   t.match(await leave(), /^200/);
-  t.same(lifecycle.asked, [
+  t.strictSame(lifecycle.asked, [
     ["leave", true],
     ["leave", false],
   ]);
@@ -289,13 +289,13 @@ t.test("a manager can leave only by force", async t => {
 
 t.test("a locked manager can be unlocked, and managers show the key", async t => {
   const { ask, lifecycle } = await managerRig(t);
-  t.same((await ask("GET", "/swarm/unlockkey")).body, { UnlockKey: "" });
+  t.strictSame((await ask("GET", "/swarm/unlockkey")).body, { UnlockKey: "" });
   t.equal(message(await ask("POST", "/swarm/unlock", { json: {} })), "409 swarm is not locked");
   const { Version } = (await ask("GET", "/swarm")).body as { Version: { Index: number } };
   await ask("POST", `/swarm/update?version=${Version.Index}&rotateManagerUnlockKey=true`, {
     json: {},
   });
-  t.same(
+  t.strictSame(
     lifecycle.asked,
     [],
     "a change of the unlock key, which belongs to the cluster, asks nothing of this node",
@@ -307,7 +307,7 @@ t.test("a locked manager can be unlocked, and managers show the key", async t =>
     /^503 Swarm is encrypted and needs to be unlocked/,
   );
   await ask("POST", "/swarm/unlock", { json: { UnlockKey: "SWMKEY-1-x" } });
-  t.same(lifecycle.asked.at(-1), ["unlock", "SWMKEY-1-x"]);
+  t.strictSame(lifecycle.asked.at(-1), ["unlock", "SWMKEY-1-x"]);
 });
 
 t.test("a connection remains usable after invalid input", async t => {
@@ -384,7 +384,7 @@ t.test("keys such as __proto__ are ordinary keys", t => {
   const parsed = parseJson(
     '{"__proto__":{"polluted":1},"a":{"\\u005f_proto__":2,"constructor":3}}',
   );
-  t.same(parsed, { a: { constructor: 3 } });
+  t.strictSame(parsed, { a: { constructor: 3 } });
   t.equal(Reflect.get({}, "polluted"), undefined);
   t.end();
 });

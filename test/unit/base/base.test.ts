@@ -26,21 +26,21 @@ t.test("BoundedQueue", async t => {
     t.notOk(queue.push(4), "a closed queue refuses another item");
     const seen: number[] = [];
     for await (const item of queue) seen.push(item);
-    t.same(seen, [1, 2]);
+    t.strictSame(seen, [1, 2]);
   });
   await t.test("throws its error after the queued items", async t => {
     const queue = new BoundedQueue<number>({ maxItems: 2 });
     queue.push(1);
     queue.close(new SwarmError("unavailable", "gone"));
     const iterator = queue[Symbol.asyncIterator]();
-    t.same(await iterator.next(), { value: 1, done: false });
+    t.strictSame(await iterator.next(), { value: 1, done: false });
     await t.rejects(iterator.next(), { code: "unavailable" });
   });
   await t.test("wakes a waiting reader", async t => {
     const queue = new BoundedQueue<string>({ maxItems: 1 });
     const next = queue[Symbol.asyncIterator]().next();
     queue.push("late");
-    t.same(await next, { value: "late", done: false });
+    t.strictSame(await next, { value: "late", done: false });
   });
 });
 
@@ -141,8 +141,8 @@ t.test("a seed determines all random numbers", async t => {
   const [a, b, c] = [new SeededRng(7), new SeededRng(7), new SeededRng(8)];
   const draw = (rng: SeededRng): number[] => Array.from({ length: 50 }, () => rng.uint32());
   const first = draw(a);
-  t.same(first, draw(b), "the same seed gives the same numbers");
-  t.notSame(first, draw(c));
+  t.strictSame(first, draw(b), "the same seed gives the same numbers");
+  t.strictNotSame(first, draw(c));
   const counts = new Array<number>(6).fill(0);
   for (let i = 0; i < 60_000; i += 1) {
     const k = randomInt(a, 6);
@@ -161,7 +161,7 @@ t.test("a seed determines all random numbers", async t => {
   const times = [0, 1_700_000_000_000, 1_700_000_000_001, 2_800_000_000_000];
   const ordered = times.map(atMs => newOrderedId(ids, atMs));
   t.ok(ordered.every(isId));
-  t.same([...ordered].sort(), ordered, "ids sort by the time of their creation");
+  t.strictSame([...ordered].sort(), ordered, "ids sort by the time of their creation");
   t.not(newOrderedId(ids, 0), newOrderedId(ids, 0));
 });
 

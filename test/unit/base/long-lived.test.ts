@@ -9,7 +9,7 @@ t.test("firstOf settles like the first promise", async t => {
   const [slow, fast] = [Promise.withResolvers<string>(), Promise.withResolvers<number>()];
   const races = [firstOf([slow.promise, fast.promise]), firstOf([fast.promise, fast.promise])];
   fast.resolve(1);
-  t.same(await Promise.all(races), [1, 1]);
+  t.strictSame(await Promise.all(races), [1, 1]);
   t.equal(await firstOf([slow.promise, fast.promise]), 1, "also if it has settled before");
   const later = firstOf([slow.promise]);
   slow.reject(new Error("broken"));
@@ -32,7 +32,7 @@ t.test("a linked controller aborts with the reason of a parent", async t => {
   second.abort("why");
   t.equal(linked.signal.reason, "why");
   t.equal(new LinkedController(first.signal, second.signal).signal.reason, "why");
-  t.same(getEventListeners(first.signal, "abort"), []);
+  t.strictSame(getEventListeners(first.signal, "abort"), []);
 });
 
 t.test("a linked controller aborts at the end of its scope", async t => {
@@ -54,6 +54,6 @@ t.test("finished work leaves no listener on its parent", async t => {
   const group = new TaskGroup(signal);
   group.start("bad", () => Promise.reject(new Error("broken")));
   await t.rejects(group.ended(), { message: "broken" });
-  t.same(getEventListeners(signal, "abort"), []);
+  t.strictSame(getEventListeners(signal, "abort"), []);
   t.equal(signal.aborted, false);
 });

@@ -30,7 +30,7 @@ t.test("`access log` reads all pages, and names managers that are silent", async
   const run = (...args: string[]) =>
     runProgram(socket, ["access", "log", ...args], addAccessCommands);
   const { out, err } = await run("--project", "shop", "--since", "2026-01-01T00:00:00Z");
-  t.same(
+  t.strictSame(
     out.split("\n").map(line => line.slice(22).trimEnd()),
     [
       "PERSON   FROM          REQUEST                       OBJECT     RESULT",
@@ -41,13 +41,13 @@ t.test("`access log` reads all pages, and names managers that are silent", async
     ],
   );
   t.equal(err, "the requests to m3 are missing: the node has no session\n");
-  t.same(
+  t.strictSame(
     seen.map(({ url }) => url),
     [Date.parse("2026-01-01T00:00:00Z"), Date.parse(FIRST) + 1].map(
       since => `/swarmd/v1/requests?since=${since}&project=shop`,
     ),
   );
   const lines = (await run("--json")).out.trim().split("\n");
-  t.same(JSON.parse(lines[0] ?? ""), pages[0]?.requests[0]);
+  t.strictSame(JSON.parse(lines[0] ?? ""), pages[0]?.requests[0]);
   t.equal(lines.length, 3);
 });

@@ -59,7 +59,7 @@ t.test("swarmd uses the context that docker has imported from the file", async t
     mkdirSync(dirname(stored), { recursive: true });
     writeFileSync(stored, content);
   }
-  t.same(impliedContext(), {
+  t.strictSame(impliedContext(), {
     name: "shop",
     host: "tcp://10.0.0.1:2376",
     others: ["tcp://10.0.0.2:2376"],
@@ -79,9 +79,11 @@ t.test("docker's variables name the certificate for -H tcp://", async t => {
   });
   process.env["DOCKER_CERT_PATH"] = folder;
   delete process.env["DOCKER_TLS_VERIFY"];
-  t.same(tlsOfEnvironment(), {});
+  t.strictSame(tlsOfEnvironment(), {});
   process.env["DOCKER_TLS_VERIFY"] = "1";
-  t.same(tlsOfEnvironment(), { tls: { ca: "ca", cert: "cert", key: "key", trustsAll: false } });
+  t.strictSame(tlsOfEnvironment(), {
+    tls: { ca: "ca", cert: "cert", key: "key", trustsAll: false },
+  });
 });
 
 t.test("the private key is not sent", async t => {

@@ -45,18 +45,20 @@ t.test("values of flags", async t => {
   t.equal(parseCpus("c", "0.33333333333333"), 333_333_333);
   t.throws(() => parseCpus("limit-cpu", "NaN"), /rational number/);
   t.throws(() => parseCpus("limit-cpu", ""), /rational number/);
-  t.same(parseUlimit("ulimit", "nofile=10:20"), { Name: "nofile", Soft: 10, Hard: 20 });
+  t.strictSame(parseUlimit("ulimit", "nofile=10:20"), { Name: "nofile", Soft: 10, Hard: 20 });
 });
 
 t.test("ports", async t => {
   const web = { Protocol: "tcp", PublishMode: "ingress", TargetPort: 80, PublishedPort: 8080 };
-  t.same(parsePublish("publish", "8080:80"), [{ port: web, address: "" }]);
-  t.same(parsePublish("publish", "127.0.0.1:8080:80"), [{ port: web, address: "127.0.0.1" }]);
-  t.same(parsePublish("publish", "[::1]:8080:80"), [{ port: web, address: "::1" }]);
+  t.strictSame(parsePublish("publish", "8080:80"), [{ port: web, address: "" }]);
+  t.strictSame(parsePublish("publish", "127.0.0.1:8080:80"), [{ port: web, address: "127.0.0.1" }]);
+  t.strictSame(parsePublish("publish", "[::1]:8080:80"), [{ port: web, address: "::1" }]);
   const dns = { Protocol: "udp", PublishMode: "host", TargetPort: 53, PublishedPort: 53 };
   const long = "published=53,target=53,protocol=udp,mode=host";
-  t.same(parsePublish("publish", long), [{ port: dns, address: "" }]);
-  t.same(parsePublish("publish", `${long},host_ip=10.0.0.1`), [{ port: dns, address: "10.0.0.1" }]);
+  t.strictSame(parsePublish("publish", long), [{ port: dns, address: "" }]);
+  t.strictSame(parsePublish("publish", `${long},host_ip=10.0.0.1`), [
+    { port: dns, address: "10.0.0.1" },
+  ]);
   t.equal(parsePublish("publish", "8000-8002:80-82").length, 3);
   t.throws(() => parsePublish("publish", "70000:80"), /invalid port '70000'/);
   t.throws(() => parsePublish("publish", "127.0.0.300:80:80"), /invalid IP address: 127.0.0.300/);
@@ -65,19 +67,19 @@ t.test("ports", async t => {
 });
 
 t.test("mounts and files", async t => {
-  t.same(parseMount("mount", "type=bind,src=/a,dst=/b,ro,bind-propagation=rslave"), {
+  t.strictSame(parseMount("mount", "type=bind,src=/a,dst=/b,ro,bind-propagation=rslave"), {
     Type: "bind",
     Source: "/a",
     Target: "/b",
     ReadOnly: true,
     BindOptions: { Propagation: "rslave" },
   });
-  t.same(parseMount("mount", "type=tmpfs,target=/t,tmpfs-size=1m,tmpfs-mode=0700"), {
+  t.strictSame(parseMount("mount", "type=tmpfs,target=/t,tmpfs-size=1m,tmpfs-mode=0700"), {
     Type: "tmpfs",
     Target: "/t",
     TmpfsOptions: { SizeBytes: 1048576, Mode: 0o700 },
   });
-  t.same(parseMount("mount", "type=image,src=app:1,dst=/a,image-subpath=etc"), {
+  t.strictSame(parseMount("mount", "type=image,src=app:1,dst=/a,image-subpath=etc"), {
     Type: "image",
     Source: "app:1",
     Target: "/a",
@@ -90,7 +92,7 @@ t.test("mounts and files", async t => {
   t.throws(() => parseMount("mount", "type=bind,src=/a"), /target is required/);
   t.throws(() => parseMount("mount", "type=nfs,target=/a"), /invalid mount type 'nfs'/);
   t.throws(() => parseMount("mount", "targte=/a"), /unexpected key 'targte'/);
-  t.same(parseFileReference("secret", "source=s,target=x,mode=0400,uid=7"), {
+  t.strictSame(parseFileReference("secret", "source=s,target=x,mode=0400,uid=7"), {
     source: "s",
     file: { UID: "7", GID: "0", Mode: 0o400, Name: "x" },
   });
@@ -98,9 +100,9 @@ t.test("mounts and files", async t => {
 });
 
 t.test("command lines are split like in a shell", async t => {
-  t.same(splitCommand(`sh -c "echo 'a b'" plain`), ["sh", "-c", "echo 'a b'", "plain"]);
-  t.same(splitCommand(`a='x y' b\\`), ["a=x y", "b\\"]);
-  t.same(splitCommand("a\\d+ # ''"), ["a\\d+", "#", ""]);
+  t.strictSame(splitCommand(`sh -c "echo 'a b'" plain`), ["sh", "-c", "echo 'a b'", "plain"]);
+  t.strictSame(splitCommand(`a='x y' b\\`), ["a=x y", "b\\"]);
+  t.strictSame(splitCommand("a\\d+ # ''"), ["a\\d+", "#", ""]);
   t.throws(() => parseCommand("args", "it's"), /"it's" for "--args" flag: .*closing quote/);
 });
 
@@ -167,7 +169,7 @@ t.test("a closed pipe is not a failure", async t => {
   });
   child.stdout.destroy();
   const [said, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);
-  t.same([code, said], [0, ""]);
+  t.strictSame([code, said], [0, ""]);
 });
 
 t.test("without a reader, a command still does its work and names failures", async t => {
@@ -179,7 +181,7 @@ t.test("without a reader, a command still does its work and names failures", asy
   });
   child.stdout.destroy();
   const [said, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);
-  t.same(
+  t.strictSame(
     daemon.seen.map(({ url }) => url),
     ["/_ping", "/services/a", "/services/b", "/services/c"],
   );
@@ -282,7 +284,7 @@ t.test("service create sends the values of its flags", async t => {
   t.equal(ran.error, null);
   t.equal(ran.out, "id1\n");
   t.equal(ran.err, "careful\n");
-  t.same(daemon.seen[0]?.body, {
+  t.strictSame(daemon.seen[0]?.body, {
     Name: "web",
     Labels: { x: "y" },
     Mode: { Replicated: { Replicas: 3 } },
@@ -333,7 +335,7 @@ t.test("service update removes a secret by its id", async t => {
   t.equal(ran.error, null);
   const sent = daemon.seen.at(-1)?.body as typeof Spec;
   const names = sent.TaskTemplate.ContainerSpec.Secrets.map(secret => secret.SecretName);
-  t.same(names, ["kept", "new"]);
+  t.strictSame(names, ["kept", "new"]);
 });
 
 t.test("another logging driver does not get the options of the old one", async t => {
@@ -348,12 +350,15 @@ t.test("another logging driver does not get the options of the old one", async t
     const sent = daemon.seen.at(-1)?.body as typeof Spec;
     return sent.TaskTemplate.LogDriver;
   };
-  t.same(await after("--log-driver", "journald"), { Name: "journald" });
-  t.same(await after("--log-opt", "tag=x", "--log-driver", "journald"), {
+  t.strictSame(await after("--log-driver", "journald"), { Name: "journald" });
+  t.strictSame(await after("--log-opt", "tag=x", "--log-driver", "journald"), {
     Name: "journald",
     Options: { tag: "x" },
   });
-  t.same(await after("--log-opt", "max-file=2"), { ...LogDriver, Options: { "max-file": "2" } });
+  t.strictSame(await after("--log-opt", "max-file=2"), {
+    ...LogDriver,
+    Options: { "max-file": "2" },
+  });
 });
 
 t.test("a config that is added again replaces that of docker", async t => {
@@ -366,7 +371,7 @@ t.test("a config that is added again replaces that of docker", async t => {
   });
   await runService(daemon.socket, ["update", "-d", "--config-add", "app", "web"]);
   const sent = daemon.seen.at(-1)?.body as typeof Spec;
-  t.same(
+  t.strictSame(
     sent.TaskTemplate.ContainerSpec.Configs.map(({ File }) => File.Name),
     ["/app"],
   );
@@ -396,21 +401,21 @@ t.test("service update changes lists by docker's rules", async t => {
   };
   const hosts = async (...flags: string[]): Promise<readonly string[]> =>
     (await after(...flags)).TaskTemplate.ContainerSpec.Hosts;
-  t.same(
+  t.strictSame(
     await hosts("--host-rm", "db"),
     ["10.0.0.1 db.local"],
     "--host-rm removes every address of the name",
   );
-  t.same(await hosts("--host-rm", "db:10.0.0.2"), ["10.0.0.1 db db.local"]);
-  t.same(await hosts("--host-add", "six:fd00::1"), [...container.Hosts, "fd00::1 six"]);
+  t.strictSame(await hosts("--host-rm", "db:10.0.0.2"), ["10.0.0.1 db db.local"]);
+  t.strictSame(await hosts("--host-add", "six:fd00::1"), [...container.Hosts, "fd00::1 six"]);
   const { EndpointSpec } = await after("--publish-add", "8080:80");
-  t.same(EndpointSpec.Ports, [port], "a port that is already published is not added twice");
+  t.strictSame(EndpointSpec.Ports, [port], "a port that is already published is not added twice");
   const more = await after("--publish-add", "8081:80");
-  t.same(more.EndpointSpec.Ports, [port, { ...port, PublishedPort: 8081 }]);
-  t.same((await after("--publish-rm", "80")).EndpointSpec.Ports, []);
+  t.strictSame(more.EndpointSpec.Ports, [port, { ...port, PublishedPort: 8081 }]);
+  t.strictSame((await after("--publish-rm", "80")).EndpointSpec.Ports, []);
   const twice = await after("--secret-add", "source=key,target=copy");
   const files = twice.TaskTemplate.ContainerSpec.Secrets.map(({ File }) => File.Name);
-  t.same(files, ["key", "copy"], "one secret can be mounted as two files");
+  t.strictSame(files, ["key", "copy"], "one secret can be mounted as two files");
 });
 
 t.test("published ports answer at the named addresses of the hosts", async t => {
@@ -441,7 +446,7 @@ t.test("published ports answer at the named addresses of the hosts", async t => 
   t.equal(await create("-p", "0.0.0.0:8080:80"), "8080=0.0.0.0,8080=::");
   const both = ["-p", "127.0.0.1:8080:80", "-p", "[::1]:8080:80"];
   t.equal(await create(...both), "8080=127.0.0.1,8080=::1");
-  t.same(sent().EndpointSpec?.Ports, [port], "a port that is given twice is published once");
+  t.strictSame(sent().EndpointSpec?.Ports, [port], "a port that is given twice is published once");
   const general = ["--label", `${label}=10.0.0.1`, "-p", "127.0.0.1:8080:80"];
   t.equal(await create(...general), "10.0.0.1,8080=127.0.0.1");
   t.equal(await update("--publish-add", "127.0.0.1:8080:80"), "10.0.0.0/24,8080=127.0.0.1");
@@ -470,10 +475,10 @@ t.test("--publish-rm removes ports of one mode, as in docker", async t => {
     return [sent?.EndpointSpec.Ports, ran.err];
   };
   const [left, warnings] = await after("80");
-  t.same(left, [host, short]);
+  t.strictSame(left, [host, short]);
   t.match(warnings, /port 80\/tcp stays published on its hosts: --publish-rm target=80,/);
-  t.same(await after("target=80,mode=host"), [[ingress, short], ""]);
-  t.same(await after("81"), [[ingress, host], ""]);
+  t.strictSame(await after("target=80,mode=host"), [[ingress, short], ""]);
+  t.strictSame(await after("81"), [[ingress, host], ""]);
 });
 
 t.test("service update changes only what it is told", async t => {
@@ -505,7 +510,7 @@ t.test("service update changes only what it is told", async t => {
   t.equal(ran.error, null);
   const write = daemon.seen.find(({ method }) => method === "POST");
   t.equal(write?.url, "/services/id1/update?version=7&registryAuthFrom=spec&ownImage=true");
-  t.same(write?.body, {
+  t.strictSame(write?.body, {
     Name: "web",
     Labels: { keep: "1" },
     Mode: { Replicated: { Replicas: 5 } },
@@ -519,7 +524,7 @@ t.test("for a service that is named twice, the last scale counts", async t => {
     "POST /services/id1/update": {},
   });
   const ran = await runService(daemon.socket, ["scale", "-d", "web=1", "web=3"]);
-  t.same([ran.error, ran.out], [null, "web scaled to 3\n"]);
+  t.strictSame([ran.error, ran.out], [null, "web scaled to 3\n"]);
 });
 
 t.test("scale refuses a number for a service that follows its load, except 0", async t => {
@@ -631,7 +636,7 @@ t.test("an error inside a stream of logs is not a line of a log", async t => {
   await t.rejects(splitStreams(source, { stdout: to, stderr: to }), {
     message: "error from daemon in stream: Error grabbing logs: node n2 is not available",
   });
-  t.same(written, ["a line\n"]);
+  t.strictSame(written, ["a line\n"]);
 });
 
 t.test("a command may send many requests at once", async t => {
@@ -644,5 +649,5 @@ t.test("a command may send many requests at once", async t => {
   t.teardown(() => process.off("warning", add));
   for (let i = 0; i < 20; i += 1) signal.addEventListener("abort", () => undefined);
   await new Promise<void>(resolve => process.nextTick(resolve));
-  t.same(warnings, [], "commands print no warning of Node.js");
+  t.strictSame(warnings, [], "commands print no warning of Node.js");
 });

@@ -56,8 +56,8 @@ t.test("each command is found without the modules of the others", async t => {
       `the command ${name} loads only a few others: ${some.join(" ")}`,
     );
   }
-  t.same(await namesWith("completion"), all, "the command for completion loads all commands");
-  t.same(
+  t.strictSame(await namesWith("completion"), all, "the command for completion loads all commands");
+  t.strictSame(
     await namesWith("sevrice"),
     all,
     "a misspelled command loads all commands, to suggest one",
@@ -108,10 +108,10 @@ t.test("short switches accept a value, as docker's do", async t => {
   t.teardown(() => context.close());
   await addCommands(program, context);
   const plain = (...words: string[]): string[] => plainSwitches(program, words);
-  t.same(plain("stack", "rm", "-d=false", "a"), ["stack", "rm", "--detach-off", "a"]);
-  t.same(plain("service", "scale", "-d=true", "a=1"), ["service", "scale", "-d", "a=1"]);
-  t.same(plain("service", "scale", "-d=0", "a=1"), ["service", "scale", "a=1"]);
-  t.same(
+  t.strictSame(plain("stack", "rm", "-d=false", "a"), ["stack", "rm", "--detach-off", "a"]);
+  t.strictSame(plain("service", "scale", "-d=true", "a=1"), ["service", "scale", "-d", "a=1"]);
+  t.strictSame(plain("service", "scale", "-d=0", "a=1"), ["service", "scale", "a=1"]);
+  t.strictSame(
     plain("service", "create", "-e=1"),
     ["service", "create", "-e=1"],
     "a value is not taken for a switch",
@@ -148,7 +148,7 @@ t.test("help knows commands below others", async t => {
   };
   t.equal((await listed()).length, 22);
   t.match(out, "swarmd help --all");
-  t.same((await listed("--all")).sort(), program.commands.map(one => one.name()).sort());
+  t.strictSame((await listed("--all")).sort(), program.commands.map(one => one.name()).sort());
   await t.rejects(program.parseAsync(["netwrok"], { from: "user" }), /Did you mean network/);
 });
 

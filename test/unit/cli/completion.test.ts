@@ -28,11 +28,11 @@ function complete(words: readonly string[], names = ""): string[] {
 }
 
 t.test("bash completes commands and their flags", async t => {
-  t.same(complete(["swarmd", ""]), ["service", "node", "--host", "--help"]);
-  t.same(complete(["swarmd", "service", "c"]), ["create"]);
-  t.same(complete(["swarmd", "service", "create", "--"]), ["--replicas", "--help"]);
-  t.same(complete(["swarmd", "-H", "unix:///x", "node", "ls", "--j"]), ["--json"]);
-  t.same(complete(["swarmd", "service", "nosuch", "l"]), ["ls"]);
+  t.strictSame(complete(["swarmd", ""]), ["service", "node", "--host", "--help"]);
+  t.strictSame(complete(["swarmd", "service", "c"]), ["create"]);
+  t.strictSame(complete(["swarmd", "service", "create", "--"]), ["--replicas", "--help"]);
+  t.strictSame(complete(["swarmd", "-H", "unix:///x", "node", "ls", "--j"]), ["--json"]);
+  t.strictSame(complete(["swarmd", "service", "nosuch", "l"]), ["ls"]);
 });
 
 t.test("zsh and fish have the same tables", async t => {
@@ -54,20 +54,20 @@ t.test("zsh and fish have the same tables", async t => {
 
 t.test("bash asks swarmd for names where an argument or a value stands", async t => {
   const names = "web\\nworker\\ndb\\n";
-  t.same(complete(["swarmd", "service", "create", "w"], names), ["web", "worker"]);
-  t.same(complete(["swarmd", "service", "create", ""], names), ["web", "worker", "db"]);
-  t.same(complete(["swarmd", "service", "create", "--r"], names), ["--replicas"]);
-  t.same(complete(["swarmd", "service", "create", "--replicas", "=", "w"], names), [
+  t.strictSame(complete(["swarmd", "service", "create", "w"], names), ["web", "worker"]);
+  t.strictSame(complete(["swarmd", "service", "create", ""], names), ["web", "worker", "db"]);
+  t.strictSame(complete(["swarmd", "service", "create", "--r"], names), ["--replicas"]);
+  t.strictSame(complete(["swarmd", "service", "create", "--replicas", "=", "w"], names), [
     "web",
     "worker",
   ]);
-  t.same(complete(["swarmd", "service", "create", "--replicas", "="], names).length, 3);
-  t.same(
+  t.strictSame(complete(["swarmd", "service", "create", "--replicas", "="], names).length, 3);
+  t.strictSame(
     complete(["swarmd", "service", "ls", ""]),
     [""],
     "an empty word gets no flags as suggestions",
   );
-  t.same(complete(["swarmd", "service", ""], names), ["create", "ls", "--help"]);
+  t.strictSame(complete(["swarmd", "service", ""], names), ["create", "ls", "--help"]);
 });
 
 t.test("names and values that may follow", async t => {

@@ -244,10 +244,10 @@ t.test("up names the commit of the project's directory", async t => {
     return [query.get("user"), query.get("commit") ?? ""];
   };
   appendFileSync(join(cwd, "other"), "changed");
-  t.same(await sentFrom("tracked"), ["Ann", commit]);
-  t.same(await sentFrom("untracked"), ["Ann", ""]);
+  t.strictSame(await sentFrom("tracked"), ["Ann", commit]);
+  t.strictSame(await sentFrom("untracked"), ["Ann", ""]);
   appendFileSync(join(cwd, "tracked/compose.yaml"), "# changed");
-  t.same(await sentFrom("tracked"), ["Ann", `${commit}-dirty`]);
+  t.strictSame(await sentFrom("tracked"), ["Ann", `${commit}-dirty`]);
 });
 
 t.test("an invalid hook is refused with its line", async t => {

@@ -74,16 +74,16 @@ async function compose(t: Test, line: string, specs = [DB, MIGRATE, WEB], more: 
 
 t.test("stop begins with the dependents, and start with the dependencies", async t => {
   const halt = await compose(t, "compose stop");
-  t.same([halt.changed, halt.error], [["web", "db"], null]);
-  t.same(halt.updates, [stopped(WEB), stopped(DB)]);
+  t.strictSame([halt.changed, halt.error], [["web", "db"], null]);
+  t.strictSame(halt.updates, [stopped(WEB), stopped(DB)]);
   const all = [stopped(WEB), stopped(DB), stopped(spec("worker"))];
-  t.same((await compose(t, "compose start web", all)).updates, [DB, WEB]);
-  t.same((await compose(t, "compose restart web", all)).updates, [WEB]);
-  t.same((await compose(t, "compose stop", all)).updates, []);
+  t.strictSame((await compose(t, "compose start web", all)).updates, [DB, WEB]);
+  t.strictSame((await compose(t, "compose restart web", all)).updates, [WEB]);
+  t.strictSame((await compose(t, "compose stop", all)).updates, []);
 });
 
 t.test("a job runs again only if it is named", async t => {
-  t.same((await compose(t, "compose restart")).changed, ["db", "web"]);
+  t.strictSame((await compose(t, "compose restart")).changed, ["db", "web"]);
   const { updates } = await compose(t, "compose restart migrate");
   t.match(updates, exactly([{ Name: "shop_migrate", TaskTemplate: { ForceUpdate: 1 } }]));
 });
@@ -105,7 +105,7 @@ t.test("a wrong name, number or flag changes nothing", async t => {
     );
   }
   const { updates } = await compose(t, "compose scale web=3", [stopped(WEB)]);
-  t.same(updates, [{ ...WEB, Mode: { Replicated: { Replicas: 3 } } }]);
+  t.strictSame(updates, [{ ...WEB, Mode: { Replicated: { Replicas: 3 } } }]);
 });
 
 const alive = (name: string, NodeID = "n1") =>
@@ -133,10 +133,10 @@ t.test("kill stops a service only if the signal ends its containers", async t =>
       ...more,
     });
   const hup = await kill("-s HUP web", true);
-  t.same([hup.changed, hup.err, hup.error], [[], "", null]);
+  t.strictSame([hup.changed, hup.err, hup.error], [[], "", null]);
   t.ok(hup.seen.some(({ url }) => url === "/containers/web/kill?signal=HUP"));
-  t.same((await kill("-s HUP web", false)).updates, [stopped(WEB)]);
-  t.same((await kill("web", true)).updates, [stopped(WEB)]);
+  t.strictSame((await kill("-s HUP web", false)).updates, [stopped(WEB)]);
+  t.strictSame((await kill("web", true)).updates, [stopped(WEB)]);
   t.match(await kill("-s 15 web", true), { changed: { length: 0 }, err: /web still runs/ });
   t.equal((await kill("-s QUIT web", true)).err, "", "a thread dump");
   const nginx = { State: { Running: true }, Config: { StopSignal: "SIGQUIT" } };
@@ -170,14 +170,14 @@ t.test("rm removes what does not run, and with -v only its own anonymous volumes
     return error?.message ?? changes.map(({ url, body }) => body ?? url.split("/").at(-1));
   };
   const onlyDb = { Services: ["shop_db"] };
-  t.same(await rm("-f"), [onlyDb]);
-  t.same(await rm("-fv"), [onlyDb, anonymous("1")]);
-  t.same(await rm("-f web"), []);
-  t.same(await rm("-fv", { ...WEB, TaskTemplate: { ContainerSpec: { Mounts } } }), [onlyDb]);
-  t.same(await rm("-f", WEB, [ended("migrate", 0, "complete"), ended("web", 1, "running")]), [
+  t.strictSame(await rm("-f"), [onlyDb]);
+  t.strictSame(await rm("-fv"), [onlyDb, anonymous("1")]);
+  t.strictSame(await rm("-f web"), []);
+  t.strictSame(await rm("-fv", { ...WEB, TaskTemplate: { ContainerSpec: { Mounts } } }), [onlyDb]);
+  t.strictSame(await rm("-f", WEB, [ended("migrate", 0, "complete"), ended("web", 1, "running")]), [
     { Services: ["shop_db", "shop_migrate"] },
   ]);
-  t.same(await rm("-f db", WEB, [alive("db", "n3")]), [], "it may still run");
+  t.strictSame(await rm("-f db", WEB, [alive("db", "n3")]), [], "it may still run");
   t.match(await rm("db"), /add --force/);
 });
 
@@ -228,7 +228,7 @@ t.test("pull leaves the new image for the next up", async t => {
     undefined,
     resolve({ Image: "db:1@sha256:new" }),
   );
-  t.same(updates, [
+  t.strictSame(updates, [
     { ...DB, Labels: { ...DB.Labels, "swarmd.compose.pulled": "db:1@sha256:new" } },
   ]);
   t.match(await compose(t, "compose pull db", undefined, resolve({ Image: "db:1@sha256:old" })), {
@@ -253,7 +253,7 @@ t.test("the file's names stand for the cluster's volumes", async t => {
   const file = [join(t.testdir({ "compose.yaml": FILE }), "compose.yaml")];
   const io = { input: async () => new Uint8Array(), warn: t.fail };
   const project = await openProject(io, { file, envFile: [], profile: [] });
-  t.same(
+  t.strictSame(
     ["db", "other", "./uploads", "./uploads/", "uploads", "./none"].map(name =>
       clusterVolumeName(project, name),
     ),
@@ -287,7 +287,7 @@ t.test("down --volumes keeps the last writes before a failover", async t => {
     "DELETE /swarmd/v1/volumes/n1/shop_db": {},
   });
   t.equal(ran.error, null);
-  t.same(seen.filter(({ url }) => url.includes("/volumes/n")).length, 1);
+  t.strictSame(seen.filter(({ url }) => url.includes("/volumes/n")).length, 1);
   t.match(JSON.stringify(ran), "m3/shop_db stays, because it has the last writes");
 });
 

@@ -141,7 +141,7 @@ t.test("-t comes before the first change, and only for the services that change"
     const seconds = new URLSearchParams(query).get("seconds") ?? "0";
     const names = JSON.stringify(first?.body).match(/(?<=shop_)\w+/g) ?? [];
     const given = path.endsWith("grace") ? [seconds, ...names].join(" ") : "";
-    t.same([given, error], [expected, null], line);
+    t.strictSame([given, error], [expected, null], line);
   }
 });
 
@@ -152,8 +152,8 @@ t.test("the job of a hook is removed with its service, and only then", async t =
     return seen.find(({ url }) => url.includes("/down"))?.body;
   };
   const [web, both] = [projectSpec("web"), { Services: ["shop_web", "shop_web-pre-start"] }];
-  t.same(await removed("down web", web), both);
-  t.same(await removed("rm -f web", stopped(web)), both);
+  t.strictSame(await removed("down web", web), both);
+  t.strictSame(await removed("rm -f web", stopped(web)), both);
   t.equal(await removed("rm -f", web), undefined);
 });
 
@@ -168,14 +168,14 @@ t.test("create stops only the services that get new containers", async t => {
     answers: { [DEPLOY]: { ...NO_CHANGES, steps } },
   });
   const idle = sent.map(({ Services = [] }) => Services.filter(isStopped).map(({ Name }) => Name));
-  t.same([idle, error], [[["shop_seed", "shop_web"]], null]);
+  t.strictSame([idle, error], [[["shop_seed", "shop_web"]], null]);
 });
 
 t.test("--no-recreate deploys only new services, and starts the others", async t => {
   const specs = [stopped(projectSpec("db", { volume: "shop_db", replicas: 1 }))];
   const { sent, changed, error } = await compose(t, "up -d --no-recreate web", { specs });
   const names = sent.map(({ Services = [] }) => Services.map(({ Name }) => Name));
-  t.same([names, changed, error], [[["shop_web"]], "db", null]);
+  t.strictSame([names, changed, error], [[["shop_web"]], "db", null]);
   t.match(await compose(t, "up -d --no-recreate"), {
     sent: { length: 0 },
     changed: /^$/,

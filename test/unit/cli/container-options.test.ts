@@ -43,8 +43,8 @@ t.test("flags of docker run for services", async t => {
   };
   const devices = ["--device", "/dev/ttyUSB0", "--device", "/dev/kvm:r"];
   const others = ["--gpus", "all", "--privileged", "--label", "other=1"];
-  t.same(await labelsAfter("service", "create", "-d", ...devices, ...others, "a"), LABELS);
-  t.same(
+  t.strictSame(await labelsAfter("service", "create", "-d", ...devices, ...others, "a"), LABELS);
+  t.strictSame(
     await labelsAfter(
       ...["service", "update", "-d", "--device-add", "/dev/kvm:/dev/k", "--privileged=false"],
       ...["--device-rm", "/dev/ttyUSB0", "--gpus", "", "--tmpfs-add", "/run", "web"],

@@ -114,7 +114,7 @@ t.test("a date in logs --since begins in the user's own time zone", async t => {
   }
   const asked = daemon.seen.filter(({ url }) => url.startsWith("/services/web/logs"));
   const times = asked.map(({ url }) => new URL(url, "http://d").searchParams.get("since"));
-  t.same(times, ["1798066800", "1798070400"]);
+  t.strictSame(times, ["1798066800", "1798070400"]);
 });
 
 t.test("logs of a service with a terminal are printed as they are", async t => {

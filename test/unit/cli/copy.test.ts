@@ -151,7 +151,7 @@ t.test("nothing is written through a link of the archive", async t => {
     const args = ["cp", "web.1:/x", join(own, "to", inner)];
     const { error } = await runProgram(socket, args, addContainerCommands);
     t.match(error, { message: /^the copy in .* is incomplete: / }, inner);
-    t.same(lstatSync(join(outside, "inner"), { throwIfNoEntry: false }), undefined, inner);
+    t.strictSame(lstatSync(join(outside, "inner"), { throwIfNoEntry: false }), undefined, inner);
   }
   t.equal((await cp("web.1:/etc", own)).error, null, "an ordinary archive is accepted");
 });

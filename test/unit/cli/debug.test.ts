@@ -114,7 +114,7 @@ t.test("an archive contains the faults and no secrets", async t => {
     JSON.parse(read("data-path.json")),
     exactly([{ name: "net", nodes: exactly([{ hostname: "m1" }]) }]),
   );
-  t.same(JSON.parse(read("swarmd.log")), { level: "info", msg: "hello", error: "a fault" });
+  t.strictSame(JSON.parse(read("swarmd.log")), { level: "info", msg: "hello", error: "a fault" });
   const names = Object.keys(ANSWERS).length;
   const files = execFileSync("tar", ["-tzf", file], { encoding: "utf8" }).match(/\.json$/gm);
   t.equal(files?.length, names, "the archive has a file for each answer");

@@ -13,7 +13,7 @@ const END_MARK = Buffer.alloc(1024);
 t.test("the archive has all files", async t => {
   const input = await buffer(archiveOf(t.testdir(FILES)));
   const names = String(execFileSync("tar", ["-tf", "-"], { input }));
-  t.same(names.trim().split("\n").sort(), ["./", "./PG_VERSION", "./base/", "./base/table"]);
+  t.strictSame(names.trim().split("\n").sort(), ["./", "./PG_VERSION", "./base/", "./base/table"]);
 });
 
 t.test("it has no end if a file changes meanwhile", async t => {

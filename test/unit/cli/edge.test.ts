@@ -112,7 +112,7 @@ t.test("each request is printed once, also that of a host whose clock is behind"
     [late, REQUEST, REQUEST, next],
   ]);
   const times = out.match(/:\d\d\.\d{3}Z w\d/g);
-  t.same(times, [":01.000Z w1", ":10.000Z w1", ":09.500Z w2", ":10.000Z w1", ":11.000Z w1"]);
+  t.strictSame(times, [":01.000Z w1", ":10.000Z w1", ":09.500Z w2", ":10.000Z w1", ":11.000Z w1"]);
   t.match(asked[1], /after=5000/);
 });
 

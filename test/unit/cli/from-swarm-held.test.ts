@@ -37,8 +37,8 @@ async function placesAfter(mayMove: boolean, nodes: readonly string[]): Promise<
 }
 
 t.test("on the way back, only the replica of a lost host starts without its data", async t => {
-  t.same(await placesAfter(false, ["c", "b"]), ["c", "b"]);
-  t.same(await placesAfter(false, ["c", "a", "b"]), ["c"], "the later slots wait with it");
-  t.same(await placesAfter(true, ["c", "a", "b"]), ["c", "b", "b"], "with --allow-empty");
-  t.same(await placesAfter(true, ["a", "c", "b"]), ["b", "c", "b"]);
+  t.strictSame(await placesAfter(false, ["c", "b"]), ["c", "b"]);
+  t.strictSame(await placesAfter(false, ["c", "a", "b"]), ["c"], "the later slots wait with it");
+  t.strictSame(await placesAfter(true, ["c", "a", "b"]), ["c", "b", "b"], "with --allow-empty");
+  t.strictSame(await placesAfter(true, ["a", "c", "b"]), ["b", "c", "b"]);
 });

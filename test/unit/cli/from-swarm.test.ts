@@ -244,10 +244,10 @@ t.test("standalone containers that a copy would harm are blockers", async t => {
 
 t.test("copies differ only where they must", async t => {
   const Options = { "com.docker.network.driver.overlay.vxlanid_list": "4097", encrypted: "" };
-  t.same(networkCopy({ ...FRONT, Options }).Options, { encrypted: "" });
+  t.strictSame(networkCopy({ ...FRONT, Options }).Options, { encrypted: "" });
   const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }] as const;
   const agent = service("agent", { Mounts });
-  t.same(serviceCopy(agent, swarm({}), { socket: "engine" }), agent.Spec);
+  t.strictSame(serviceCopy(agent, swarm({}), { socket: "engine" }), agent.Spec);
   t.match(
     serviceCopy(agent, swarm({}), { socket: "swarmd" }).TaskTemplate?.ContainerSpec?.Mounts,
     exactly([{ Source: "/run/swarmd/swarmd.sock", Target: "/s" }]),
@@ -263,21 +263,21 @@ t.test("a replica's node is the last one on which it ran", async t => {
   const failed = task("db", 1, "a", "shutdown failed");
   const continues = [{ Slot: 1, NodeID: "A", State: "shutdown", Continues: true }];
   const elsewhere = [task("db", 1, "b", "shutdown rejected"), task("db", 1, "b", "ready ready")];
-  t.same(past(failed, ...elsewhere), [{ ...continues[0], State: "failed" }]);
+  t.strictSame(past(failed, ...elsewhere), [{ ...continues[0], State: "failed" }]);
   const drained = [task("db", 1, "a", "shutdown shutdown"), task("db", 1, "", "running pending")];
-  t.same(
+  t.strictSame(
     past(...drained),
     [{ ...continues[0], Continues: false }],
     "the scheduler finds it a node",
   );
   const seen = pastTasks(withVolume("db"), [failed], { newIds, seenUntil: "2026-02" });
   t.match(seen, exactly([{ NodeID: "" }]), "swarmd knows better where the volume is by now");
-  t.same(
+  t.strictSame(
     past(task("db", 1, "a"), task("db", 1, "b", "running starting")),
     continues,
     "start-first",
   );
-  t.same(past(task("db", 1, "", "running pending")), []);
+  t.strictSame(past(task("db", 1, "", "running pending")), []);
   t.match(past(failed), exactly([{ State: "failed", Continues: false }]));
   t.match(
     past(task("db", 1, "gone", "shutdown complete")),
@@ -309,7 +309,7 @@ t.test(
         },
       },
     };
-    t.same(JSON.parse(JSON.stringify(containerCopy(original, [FRONT], "swarm"))), {
+    t.strictSame(JSON.parse(JSON.stringify(containerCopy(original, [FRONT], "swarm"))), {
       body: {
         Env: ["A=1"],
         HostConfig: {
@@ -346,21 +346,21 @@ t.test("on the way back, a service goes where its data is now", async t => {
     state,
   });
   const moved = { services: [db], tasks: [task("db", 1, "B")] };
-  t.same(nodesOf(moved), ["b"]);
-  t.same(nodesOf(moved, ["db"]), ["b"], "--allow-empty gives up no known place");
-  t.same(nodesOf({}), ["a"], "swarmd never had it");
-  t.same(
+  t.strictSame(nodesOf(moved), ["b"]);
+  t.strictSame(nodesOf(moved, ["db"]), ["b"], "--allow-empty gives up no known place");
+  t.strictSame(nodesOf({}), ["a"], "swarmd never had it");
+  t.strictSame(
     nodesOf({ volumes: [volume("A", "left"), volume("C", "in use")] }),
     ["c"],
     "it has stopped since a move",
   );
-  t.same(nodesOf({ volumes: [volume("B", "left")] }), ["b"], "it was removed");
+  t.strictSame(nodesOf({ volumes: [volume("B", "left")] }), ["b"], "it was removed");
   const both = cluster({ volumes: [volume("A", "left"), volume("B", "left")] });
   t.match(
     blocking(findingsOfReturn(waiting(db), both, NONE)),
     /not known on which host service db has its data/,
   );
-  t.same(
+  t.strictSame(
     placesOf(
       swarm({ services: [db], tasks: [task("db", 1, "a", "shutdown complete")] }),
       cluster({}),
@@ -380,9 +380,9 @@ t.test("a hold leaves nothing behind", async t => {
     [],
   ).map(place => holdFor(place, old));
   const held = withHold(withHold(db.Spec, hold), hold);
-  t.same(takeoverHoldOf(held), hold);
-  t.same(held.Mode, { Replicated: { Replicas: 0 } });
-  t.same(
+  t.strictSame(takeoverHoldOf(held), hold);
+  t.strictSame(held.Mode, { Replicated: { Replicas: 0 } });
+  t.strictSame(
     held.TaskTemplate?.Placement?.Constraints?.map(text => text.trim()),
     ["node.id != c", "node.id != a", "node.id != c"],
   );
@@ -395,7 +395,7 @@ t.test("the labels that protect data go back to the swarm, and no others", async
   const inSwarm = labelled({ own: "1", "swarmd.backup": "off" });
   const kept = labelled({ own: "1", "swarmd.data": "keep" });
   const other = labelled({ own: "2", "swarmd.data": "keep" });
-  t.same(withDataLabels(inSwarm.Spec, other.Spec), kept.Spec);
+  t.strictSame(withDataLabels(inSwarm.Spec, other.Spec), kept.Spec);
   t.equal(withDataLabels(kept.Spec, other.Spec), kept.Spec);
   const notes = (copy: ApiService): string =>
     JSON.stringify(findingsOfReturn(waiting(inSwarm), cluster({ services: [copy] }), NONE));

@@ -30,7 +30,7 @@ t.test("the test of the network waits for a node that connects again", async t =
       context.out(`blocked: ${await checkNetwork(context, context.client())}`);
     });
   });
-  t.same([out, error], ["blocked: false", null]);
+  t.strictSame([out, error], ["blocked: false", null]);
 });
 
 t.test("the plan refuses a public address, unless the admin has chosen", async t => {

@@ -23,7 +23,7 @@ function commands(output: string, ...addresses: readonly string[]): string[] {
 }
 
 t.test("ufw gets rules only for what is closed", async t => {
-  t.same(commands(UFW, "203.0.113.8"), [
+  t.strictSame(commands(UFW, "203.0.113.8"), [
     "ufw allow from 203.0.113.8 to any port 2377 proto tcp comment swarmd",
     "ufw allow from 203.0.113.8 to any port 4789 proto udp comment swarmd",
   ]);
@@ -33,15 +33,15 @@ t.test("ufw gets rules only for what is closed", async t => {
     commands(UFW, "203.0.113.10"),
     exactly([/prepend .* 2377 /, /prepend .* 4789,51820,51821 /]),
   );
-  t.same(commands(UFW, "10.0.0.2", "203.0.113.8"), [], "the private device is open");
-  t.same(commands(UFW, EVERYBODY), ["ufw allow 443/tcp"]);
-  t.same(commands(UFW.replace("deny (incoming)", "allow (incoming)"), "203.0.113.8"), []);
-  t.same(commands("== ufw\nStatus: inactive\n== routes\n", "203.0.113.8"), []);
+  t.strictSame(commands(UFW, "10.0.0.2", "203.0.113.8"), [], "the private device is open");
+  t.strictSame(commands(UFW, EVERYBODY), ["ufw allow 443/tcp"]);
+  t.strictSame(commands(UFW.replace("deny (incoming)", "allow (incoming)"), "203.0.113.8"), []);
+  t.strictSame(commands("== ufw\nStatus: inactive\n== routes\n", "203.0.113.8"), []);
 });
 
 t.test("firewalld gets them in the zone of the other host, now and permanently", async t => {
   const rule = "rule family=ipv4 source address=203.0.113.9 port port=4789 protocol=udp accept";
-  t.same(commands(FIREWALLD, "203.0.113.9"), [
+  t.strictSame(commands(FIREWALLD, "203.0.113.9"), [
     `firewall-cmd --permanent --zone=public \\\n    --add-rich-rule='${rule}'`,
     `firewall-cmd --zone=public \\\n    --add-rich-rule='${rule}'`,
   ]);
@@ -93,7 +93,7 @@ t.test("a firewall changes only after its own question or flag", async t => {
     await open({ isSure: true }, { typed: "y\n" }),
     await open({ isDryRun: true, opensFirewall: true }),
   ]) {
-    t.same([changes, error], ["", null]);
+    t.strictSame([changes, error], ["", null]);
     t.match(out, /ufw allow from 203\.0\.113\.8 .*closed$/s);
   }
   for (const ran of [await open({}, { typed: "y\n" }), await open({ opensFirewall: true })]) {

@@ -121,7 +121,7 @@ function plans(
 }
 
 t.test("three fresh hosts become three managers, by their private addresses", async t => {
-  t.same(plans([1, 2, 3].map(index => fresh(index))), [
+  t.strictSame(plans([1, 2, 3].map(index => fresh(index))), [
     "install Docker Engine, install swarmd, create the cluster at 10.0.0.1",
     "install Docker Engine, install swarmd, join as manager at 10.0.0.2",
     "install Docker Engine, install swarmd, join as manager at 10.0.0.3",
@@ -132,8 +132,8 @@ t.test("private addresses are tried first, and without a probe none is guessed",
   const { facts } = fresh(1);
   const anchor = { device: "eth0", address: "10.19.0.5", cidr: "10.19.0.5/16" };
   const droplet = { ...facts, addresses: facts.addresses.toSpliced(1, 0, anchor) };
-  t.same(candidates(droplet, null), ["10.19.0.5", "10.0.0.1", "203.0.113.1"]);
-  t.same(candidates(droplet, "10.0.0.0/16"), ["10.0.0.1"]);
+  t.strictSame(candidates(droplet, null), ["10.19.0.5", "10.0.0.1", "203.0.113.1"]);
+  t.strictSame(candidates(droplet, "10.0.0.0/16"), ["10.0.0.1"]);
   t.equal(untriedAddress(droplet, null), "203.0.113.1");
   t.equal(untriedAddress(droplet, "10.0.0.0/16"), "10.0.0.1");
 });
@@ -161,7 +161,7 @@ t.test("a host joins with the address from which it reaches a manager", async t 
 t.test("a second host is a worker, and a third makes both managers", async t => {
   const [one, two] = [member(1, true), member(2, false)];
   t.match(plans([fresh(1), fresh(2)]), exactly([/create the cluster/, /join as worker/]));
-  t.same(plans([one, two], clusterOf(one, two)), ["nothing to do", "nothing to do"]);
+  t.strictSame(plans([one, two], clusterOf(one, two)), ["nothing to do", "nothing to do"]);
   const more = plans([one, two, fresh(3)], clusterOf(one, two));
   t.match(more, exactly(["nothing to do", "become a manager", /join as manager/]));
 });
@@ -178,9 +178,9 @@ t.test("workers that are not listed are promoted, unless they cannot or should n
   );
   const asWorker = ["install Docker Engine, install swarmd, join as worker at 10.0.0.3"];
   const nodes = cluster.nodes.map(node => ({ ...node, isUsable: node.role === "manager" }));
-  t.same(plans(third, { ...cluster, nodes }), asWorker, "a worker that is down or drained");
+  t.strictSame(plans(third, { ...cluster, nodes }), asWorker, "a worker that is down or drained");
   const single = { ...cluster, remembered: { managers: 1, apiAddr: null } };
-  t.same(plans(third, single), asWorker, "an earlier --managers 1");
+  t.strictSame(plans(third, single), asWorker, "an earlier --managers 1");
   t.equal(plans(third, single, { managers: 3 })[1], "become a manager");
 });
 
@@ -188,9 +188,9 @@ t.test("all managers get the port for remote users, also later ones", async t =>
   const [apiAddr, open] = ["0.0.0.0:2376", "open 0.0.0.0:2376 for remote users"];
   const seen = [member(1, true, apiAddr), member(2, true, "10.0.0.2:9"), member(4, false)];
   const cluster = clusterOf(...seen, member(3, true));
-  t.same(plans(seen, cluster, { apiAddr }), ["nothing to do", open, "nothing to do", open]);
+  t.strictSame(plans(seen, cluster, { apiAddr }), ["nothing to do", open, "nothing to do", open]);
   const later = { ...cluster, remembered: { managers: null, apiAddr } };
-  t.same(plans(seen, later), ["nothing to do", "nothing to do", "nothing to do"]);
+  t.strictSame(plans(seen, later), ["nothing to do", "nothing to do", "nothing to do"]);
   t.match(
     plans([fresh(5)], later, { managers: 5 }),
     exactly([`manager at 10.0.0.5, ${open}`, `become a manager, ${open}`]),
@@ -200,7 +200,7 @@ t.test("all managers get the port for remote users, also later ones", async t =>
 t.test("programs that run are left alone", async t => {
   const { facts } = member(1, false);
   const host = fresh(1, { engine: facts.engine });
-  t.same(plans([host]), ["install swarmd, create the cluster at 10.0.0.1"]);
+  t.strictSame(plans([host]), ["install swarmd, create the cluster at 10.0.0.1"]);
   const stopped = fresh(1, {
     engine: { ...facts.engine, state: "stopped" },
     swarmd: { ...facts.swarmd, state: "", nodeId: "" },
@@ -337,7 +337,7 @@ t.test("the plan knows who joins at a public address", async t => {
     ["root@h3", "203.0.113.3"],
   ]);
   const plan = planHosts(seen, clusterOf(member(1, true)), NO_WISH, addresses);
-  t.same(publicJoiners(plan, seen), ["root@h3", "root@h4"]);
+  t.strictSame(publicJoiners(plan, seen), ["root@h3", "root@h4"]);
 });
 
 t.test("an Engine that is a snap gets a warning", async t => {
@@ -364,7 +364,7 @@ t.test("an Engine with the nftables back end gets a warning", async t => {
     );
     return hostWarnings([fresh(1, { engine })]);
   };
-  t.same(warningsWith("iptables+firewalld"), []);
+  t.strictSame(warningsWith("iptables+firewalld"), []);
   for (const driver of ["nftables", "nftables+firewalld"])
     t.match(warningsWith(driver), exactly([/on root@h1 uses nftables.*DOCKER-USER/s]));
 });
@@ -377,7 +377,7 @@ t.test("new hosts with a system that was not tested get one warning for each sys
     ...[fresh(2, { system }), fresh(3, { system }), fresh(4, { machine: "aarch64" })],
     ...[fresh(5), fresh(6, { system: "Debian GNU/Linux 13 (trixie)" })],
   ]);
-  t.same(
+  t.strictSame(
     warnings.map(text => text.split("\n")[0]),
     [
       "Warning: swarmd was not tested with Ubuntu 26.04 LTS on x86_64 (root@h2, root@h3).",

@@ -33,9 +33,13 @@ async function chosen(flags: Partial<SecurityUpdateOptions>, typed: string): Pro
 }
 
 t.test("security updates need their own question or flag", async t => {
-  t.same(await chosen({}, ""), []);
-  t.same(await chosen({}, "\n"), []);
-  t.same(await chosen({ isSure: true }, "y\n"), []);
-  t.same(await chosen({}, "y\n"), ["fresh"]);
-  t.same(await chosen({ wantsSecurityUpdates: true }, ""), ["fresh", "member", "without-apt"]);
+  t.strictSame(await chosen({}, ""), []);
+  t.strictSame(await chosen({}, "\n"), []);
+  t.strictSame(await chosen({ isSure: true }, "y\n"), []);
+  t.strictSame(await chosen({}, "y\n"), ["fresh"]);
+  t.strictSame(await chosen({ wantsSecurityUpdates: true }, ""), [
+    "fresh",
+    "member",
+    "without-apt",
+  ]);
 });

@@ -10,7 +10,7 @@ import { parseTargets, readHosts } from "../../../cli/hosts/targets.ts";
 
 t.test("hosts come from arguments and lists, each once", async t => {
   const names = parseTargets(["root@a", "b:2222", "ssh://root@a"], "b:2222\nc\n", "ubuntu");
-  t.same(
+  t.strictSame(
     names.map(({ name }) => name),
     ["root@a", "ubuntu@b:2222", "ubuntu@c"],
   );
@@ -20,11 +20,11 @@ t.test("hosts come from arguments and lists, each once", async t => {
 });
 
 t.test("a list is text, or what Terraform prints", async t => {
-  t.same(readHosts("root@a # first\n\n# none\nb\n"), ["root@a", "b"]);
-  t.same(readHosts('["a", "b"]'), ["a", "b"]);
-  t.same(readHosts('{"web1": "a", "web2": "b"}'), ["a", "b"]);
+  t.strictSame(readHosts("root@a # first\n\n# none\nb\n"), ["root@a", "b"]);
+  t.strictSame(readHosts('["a", "b"]'), ["a", "b"]);
+  t.strictSame(readHosts('{"web1": "a", "web2": "b"}'), ["a", "b"]);
   const outputs = { hosts: { sensitive: false, type: ["list", "string"], value: ["a", "b"] } };
-  t.same(readHosts(JSON.stringify(outputs)), ["a", "b"]);
+  t.strictSame(readHosts(JSON.stringify(outputs)), ["a", "b"]);
   t.throws(() => readHosts('["a"'), /not valid JSON/);
   t.throws(() => readHosts("[1]"), /has 1, not a name/);
 });
@@ -32,8 +32,8 @@ t.test("a list is text, or what Terraform prints", async t => {
 t.test("the label of a node has everything that ssh needs", async t => {
   const route = { address: "root@10.0.0.5:2222", jump: "bastion", alias: "web1" };
   t.equal(formatRoute(route), "root@10.0.0.5:2222 via bastion as web1");
-  t.same(parseRoute(formatRoute(route)), route);
-  t.same(parseRoute("a"), { address: "a", jump: "", alias: "" });
+  t.strictSame(parseRoute(formatRoute(route)), route);
+  t.strictSame(parseRoute("a"), { address: "a", jump: "", alias: "" });
   for (const bad of ["", "-oProxyCommand=x", "a via -x", "a b"])
     t.equal(parseRoute(bad), null, bad);
 });
@@ -65,11 +65,11 @@ t.test("commands use the only cluster among Docker's contexts, or the current on
     others: ["ssh://root@b/run/swarmd/swarmd.sock"],
   };
   await writeContext(prod);
-  t.same(impliedContext(), prod);
+  t.strictSame(impliedContext(), prod);
   await writeContext({ ...prod, name: "test" });
   t.throws(() => impliedContext(), /add --context with one of prod, test/);
   process.env["DOCKER_CONTEXT"] = "prod";
-  t.same(impliedContext(), prod);
+  t.strictSame(impliedContext(), prod);
   t.equal(findContext("other"), null);
   delete process.env["DOCKER_CONTEXT"];
   writeFileSync(join(folder, "config.json"), "");
@@ -77,7 +77,9 @@ t.test("commands use the only cluster among Docker's contexts, or the current on
 });
 
 t.test("--network and --api-addr take only what suits all hosts", async t => {
-  t.same(["10.0.0.0/16", "10.0.0.0", "fd00::/8", "10.0.0.0/33"].filter(isNetwork), ["10.0.0.0/16"]);
+  t.strictSame(["10.0.0.0/16", "10.0.0.0", "fd00::/8", "10.0.0.0/33"].filter(isNetwork), [
+    "10.0.0.0/16",
+  ]);
   const addresses = [
     "0.0.0.0:2376",
     "[::]:443",
@@ -86,7 +88,7 @@ t.test("--network and --api-addr take only what suits all hosts", async t => {
     "0.0.0.0:0",
     "0.0.0.0:70000",
   ];
-  t.same(addresses.filter(isApiAddr), ["0.0.0.0:2376", "[::]:443"]);
+  t.strictSame(addresses.filter(isApiAddr), ["0.0.0.0:2376", "[::]:443"]);
 });
 
 t.test("a setting is added to the daemon's file, which keeps all else", async t => {

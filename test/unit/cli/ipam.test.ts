@@ -4,8 +4,8 @@ import { poolsOf } from "../../../cli/network/ipam.ts";
 const NONE = { subnet: [], gateway: [], ipRange: [], auxAddress: {} };
 
 t.test("each address belongs to the subnet that contains it", async t => {
-  t.same(poolsOf(NONE), []);
-  t.same(
+  t.strictSame(poolsOf(NONE), []);
+  t.strictSame(
     poolsOf({
       subnet: ["10.1.0.0/16", "fd00::/64"],
       gateway: ["fd00::1"],

@@ -74,7 +74,7 @@ t.test("a terminal shows the whole reason", async t => {
     const lines = out.trimEnd().split("\n");
     t.notOk(out.includes("…"));
     if (columns > 80)
-      t.same(
+      t.strictSame(
         lines.filter(line => line.length >= columns),
         [],
       );

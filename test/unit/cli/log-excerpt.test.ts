@@ -31,14 +31,14 @@ for (const [program, reasons] of Object.entries(REASONS)) {
 t.test("the error above a long stack trace comes before the end of the log", async t => {
   const frames = Array.from({ length: 15 }, (_, i) => `    at handleError${i}`);
   const cause = "Error: Cannot find module 'oss'";
-  t.same(excerptOf(["starting", cause, ...frames]), [cause, "…", ...frames.slice(5)]);
-  t.same(excerptOf([cause, ...frames.slice(5)]), [cause, ...frames.slice(5)]);
-  t.same(excerptOf(["starting", cause]), ["starting", cause]);
+  t.strictSame(excerptOf(["starting", cause, ...frames]), [cause, "…", ...frames.slice(5)]);
+  t.strictSame(excerptOf([cause, ...frames.slice(5)]), [cause, ...frames.slice(5)]);
+  t.strictSame(excerptOf(["starting", cause]), ["starting", cause]);
   const php = frames.map((_, i) => `#${i} Database.php(952): reportQueryError()`);
-  t.same(excerptOf([cause, ...php]), [cause, "…", ...php.slice(5)]);
+  t.strictSame(excerptOf([cause, ...php]), [cause, "…", ...php.slice(5)]);
   const ruby = frames.map((_, i) => `/gems/errors.rb:${i}:in 'connect'`);
   const bad = "PG::ConnectionBad: could not translate host name";
-  t.same(excerptOf([bad, ...ruby]), [bad, "…", ...ruby.slice(5)]);
+  t.strictSame(excerptOf([bad, ...ruby]), [bad, "…", ...ruby.slice(5)]);
 });
 
 t.test("frames and source code that only name an error are left out", async t => {

@@ -28,7 +28,7 @@ for (const [npm, printed] of [
 ] as const) {
   t.test(`the Node.js for hosts is fetched with npm ${npm}`, async t => {
     const out = join(installNpm(t, printed), "out");
-    t.same(await fetchPackage(nodePackage("26", "x64"), out), PACKED);
+    t.strictSame(await fetchPackage(nodePackage("26", "x64"), out), PACKED);
     t.ok(existsSync(join(out, "bin/node")));
   });
 }
@@ -49,7 +49,7 @@ t.test("a package with another checksum is refused, and not kept", async t => {
 
 t.test("the binaries of koffi for other machines are those of the lock file", async t => {
   for (const architecture of ARCHITECTURES)
-    t.has(lock.packages[`node_modules/@koromix/koffi-linux-${architecture}`], {
+    t.hasStrict(lock.packages[`node_modules/@koromix/koffi-linux-${architecture}`], {
       version: KOFFI.version,
       integrity: KOFFI.integrity[architecture],
     });

@@ -289,7 +289,7 @@ t.test("a terminal shows the whole reason in lines that fit", async t => {
   const { out } = await runProgram(daemon.socket, ["wait"], wait);
   const [first = ""] = out.split("\x1b[5A");
   const lines = first.replaceAll("\x1b[2K", "").trimEnd().split("\n");
-  t.same(
+  t.strictSame(
     lines.filter(line => line.length > 39),
     [],
   );

@@ -51,16 +51,16 @@ t.test("a mounted path is classified", async t => {
   truncateSync(join(dir, "big/sub/file"), FILES_MAX_BYTES + 1);
   symlinkSync("conf", join(dir, "inner"));
   symlinkSync("..", join(dir, "outer"));
-  t.same(inspect("conf/a"), { is: "file", bytes: 3 });
-  t.same(
+  t.strictSame(inspect("conf/a"), { is: "file", bytes: 3 });
+  t.strictSame(
     ["none", "conf/a/b", "data", "conf", "inner"].map(path => inspect(path).is),
     ["missing", "missing", "empty directory", "directory", "directory"],
   );
-  t.same(inspect("db"), { is: "local data", why: "it has a database of PostgreSQL" });
-  t.same(inspect("big"), { is: "local data", why: "it has more than 100 MB" });
-  t.same(inspect("big", ["sub"]), { is: "directory" });
+  t.strictSame(inspect("db"), { is: "local data", why: "it has a database of PostgreSQL" });
+  t.strictSame(inspect("big"), { is: "local data", why: "it has more than 100 MB" });
+  t.strictSame(inspect("big", ["sub"]), { is: "directory" });
   t.throws(() => inspect("outer"), /leads out of the project through a link/);
-  t.same(
+  t.strictSame(
     inspectPath(join(dir, "conf"), join(dir, "data")),
     { is: "directory" },
     "a path beside the project",
@@ -111,7 +111,7 @@ t.test("the same files give the same image", async t => {
   const files = [...(await unpacked(Readable.from([layer])))].map(
     ([key, text]) => `${key}=${text}`,
   );
-  t.same(files, [
+  t.strictSame(files, [
     "files/ 755=",
     "files/b 644=b",
     "files/env 644=",
@@ -290,7 +290,7 @@ t.test("images are built and files are packed first, and sent once", async t => 
   const again = await up({ images: [WEB], files }, { held, quiet: true });
   t.match(again, { err: /^$/, lines: exactly(["web: built, unchanged", "./conf: unchanged"]) });
   const [ownTag] = /shop_web:swarmd-build-\w+/.exec(again.calls[1] ?? "") ?? [];
-  t.same(again.calls.slice(1), [
+  t.strictSame(again.calls.slice(1), [
     `build --build-arg TOKEN --tag=${WEB.name} --tag=${ownTag} --tag=shop-web -- web`,
     `image inspect -- ${ownTag}`,
     `rmi -- ${ownTag}`,
@@ -474,9 +474,9 @@ t.test("a failed build shows its output, and no build starts from it", async t =
     { quiet: true },
   );
   t.equal(ran.error?.message, "no such step\nthe build of web failed");
-  t.same([ran.calls.length, loaded.size], [2, 0]);
+  t.strictSame([ran.calls.length, loaded.size], [2, 0]);
   const needs = (dockerfile: string | null): boolean => mayNeed(BUILD, dockerfile, BUILD);
-  t.same(
+  t.strictSame(
     ["FROM alpine\nRUN echo $A", "COPY --from=shop-web:2 / /", "FROM $BASE", null].map(needs),
     [false, true, true, true],
   );
@@ -492,7 +492,7 @@ t.test("an image that is not built comes from its registry, or else from this ma
   ]);
   const kept = await up(images("db:1"), { held });
   t.match(kept, { sent: { "db:1": { image: "db:1@sha256:old" } } });
-  t.same([...kept.requests, ...kept.calls], []);
+  t.strictSame([...kept.requests, ...kept.calls], []);
   t.match(await up(images("db:1", "always"), { held }), {
     sent: { "db:1": { image: "db:1@sha256:d" } },
     requests: exactly(["db:1 auth"]),
@@ -514,7 +514,7 @@ t.test("an image that is not built comes from its registry, or else from this ma
   const name = "shop_mine-1-df0ecf:swarmd-build";
   t.match(local, { sent: { "mine:1": { image: `${name}@${contentDigest(FOUND)}` } } });
   t.ok(local.calls.includes(`tag -- id ${name}`));
-  t.same([...loaded], [name]);
+  t.strictSame([...loaded], [name]);
   const other = await aLaptop(t, ["aarch64"]);
   t.match((await other.up(images("mine:1"))).error?.message, /has it only for amd64/);
 });

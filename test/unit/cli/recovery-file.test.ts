@@ -41,7 +41,7 @@ t.test("a recovery file is read as editors and password managers save it", async
   for (const [form, content] of Object.entries(FORMS)) {
     t.not(content, TEXT, form);
     t.ok(isRecoveryFile(Buffer.from(content)), form);
-    t.same(parseRecoveryFile(Buffer.from(content), "f"), ACCESS, form);
+    t.strictSame(parseRecoveryFile(Buffer.from(content), "f"), ACCESS, form);
   }
 });
 

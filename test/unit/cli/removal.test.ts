@@ -51,17 +51,21 @@ const DEMOTED = "POST /nodes/n1/update active worker";
 t.test("a node is drained, demoted, and leaves before it is removed", async t => {
   const { told } = await remove(t, { NodeID: "n1", LocalNodeState: "active" });
   const drained = "POST /nodes/n1/update drain manager";
-  t.same(told, [drained, DEMOTED, "DELETE /nodes/n1", "POST /swarm/leave"]);
+  t.strictSame(told, [drained, DEMOTED, "DELETE /nodes/n1", "POST /swarm/leave"]);
 });
 
 t.test("an interrupted removal can be repeated after the node has left", async t => {
   const { told } = await remove(t, { NodeID: "", LocalNodeState: "inactive" });
-  t.same(told, [DEMOTED, "DELETE /nodes/n1", "POST /swarm/leave"], "its pool may have volumes");
+  t.strictSame(
+    told,
+    [DEMOTED, "DELETE /nodes/n1", "POST /swarm/leave"],
+    "its pool may have volumes",
+  );
 });
 
 t.test("a host that has joined again as another node stays", async t => {
   const { out, told } = await remove(t, { NodeID: "n2", LocalNodeState: "active" });
-  t.same(told, [DEMOTED, "DELETE /nodes/n1"]);
+  t.strictSame(told, [DEMOTED, "DELETE /nodes/n1"]);
   t.match(out, /joined again as node n2, which stays/);
 });
 

@@ -128,13 +128,13 @@ async function send(t: Test, { inUse, from = null, counts = [0, 0], ...more }: C
 }
 
 t.test("the layers of the image in use are left out, and no temporary file has a name", async t => {
-  t.same(await send(t, { inUse: ["base", "empty", "old"], counts: [3, 3] }), {
+  t.strictSame(await send(t, { inUse: ["base", "empty", "old"], counts: [3, 3] }), {
     requests: ["2 of old: 32"],
     files: [],
     err: "",
     error: null,
   });
-  t.same((await send(t, { inUse: LAYERS })).requests, ["4 of old:"]);
+  t.strictSame((await send(t, { inUse: LAYERS })).requests, ["4 of old:"]);
   t.match(await send(t, { inUse: ["other", "empty"] }), {
     requests: exactly(["base", "all: 123"]),
     err: /^$/,
@@ -142,22 +142,22 @@ t.test("the layers of the image in use are left out, and no temporary file has a
 });
 
 t.test("layers cross a network compressed", async t => {
-  t.same((await send(t, { inUse: ["base", "empty"], isRemote: true })).requests, [
+  t.strictSame((await send(t, { inUse: ["base", "empty"], isRemote: true })).requests, [
     "2 of old: 3z2z",
   ]);
-  t.same((await send(t, { isRemote: true })).requests, ["base", "all: 1z2z3z2z"]);
+  t.strictSame((await send(t, { isRemote: true })).requests, ["base", "all: 1z2z3z2z"]);
 });
 
 t.test("a base image that the manager has or can pull is left out", async t => {
   const from = { name: "python:3", addedLayers: 2 };
   const requestsOf = async (one: Case) => (await send(t, { from, ...one })).requests;
   const pull = `base ${PINNED} auth`;
-  t.same(await requestsOf({ counts: [2, 2] }), ["base", "2 of id: 32"]);
-  t.same(await requestsOf({ counts: [1, 2] }), ["base", pull, `2 of ${PINNED}: 32 auth`]);
-  t.same(await requestsOf({ counts: [0, 0] }), ["base", pull, "all: 123"]);
-  t.same(await requestsOf({ counts: [2, 2], inUse: ["base", "empty"] }), ["2 of old: 32"]);
+  t.strictSame(await requestsOf({ counts: [2, 2] }), ["base", "2 of id: 32"]);
+  t.strictSame(await requestsOf({ counts: [1, 2] }), ["base", pull, `2 of ${PINNED}: 32 auth`]);
+  t.strictSame(await requestsOf({ counts: [0, 0] }), ["base", pull, "all: 123"]);
+  t.strictSame(await requestsOf({ counts: [2, 2], inUse: ["base", "empty"] }), ["2 of old: 32"]);
   const mine = { name: "mine:1", addedLayers: 2 };
-  t.same(await requestsOf({ counts: [0, 2], from: mine }), ["base", "all: 123"], "no digest");
+  t.strictSame(await requestsOf({ counts: [0, 2], from: mine }), ["base", "all: 123"], "no digest");
 });
 
 t.test("the whole image follows if its new layers are not enough", async t => {

@@ -188,5 +188,5 @@ t.test("a later value of a flag replaces an earlier one as in docker", async t =
     Ulimits: exactly([{ Name: "nofile", Soft: 2, Hard: 2 }]),
   });
   const checked = await containerOf("update", "-d", "--health-retries", "3", "web");
-  t.same(checked, { Healthcheck: { Retries: 3 } }, "the image's check applies again");
+  t.strictSame(checked, { Healthcheck: { Retries: 3 } }, "the image's check applies again");
 });

@@ -16,8 +16,8 @@ import { WITHOUT_SSH as skip, withFakeSsh } from "../../support/fake-ssh.ts";
 
 t.test("an ssh address has a user, a port and a socket", async t => {
   const socket = "/run/swarmd/swarmd.sock";
-  t.same(parseSshHost("ssh://m1"), { user: "", host: "m1", port: "", socket });
-  t.same(parseSshHost("ssh://ann@m1:2222/tmp/d.sock"), {
+  t.strictSame(parseSshHost("ssh://m1"), { user: "", host: "m1", port: "", socket });
+  t.strictSame(parseSshHost("ssh://ann@m1:2222/tmp/d.sock"), {
     user: "ann",
     host: "m1",
     port: "2222",
@@ -47,7 +47,7 @@ t.test("requests reach a daemon's socket on another machine", { skip }, async t 
   const forDocker = await ask(String(await client.socketPath()), "GET", "/version");
   t.match(forDocker.body, { ApiVersion: "1.43" }, "another program can use the connection");
   const { args } = call();
-  t.same(args.slice(-6), ["-l", "ann", "-p", "2222", "--", "m1"]);
+  t.strictSame(args.slice(-6), ["-l", "ann", "-p", "2222", "--", "m1"]);
   const own = args[args.indexOf("-S") + 1] ?? "";
   t.ok(args.includes("ClearAllForwardings=yes"), "the user's own forwardings are left out");
   client.close();
@@ -118,7 +118,7 @@ t.test("commands run on a host behind a jump host", { skip }, async t => {
   const host = parseSshHost("ssh://root@inner?via=root@gate");
   const connection = await SshConnection.open(host, { asks: false, acceptsNewKeys: true });
   t.teardown(() => connection.close());
-  t.same(await connection.run("whoami"), { code: 0, stdout: "root\n", stderr: "" });
+  t.strictSame(await connection.run("whoami"), { code: 0, stdout: "root\n", stderr: "" });
 });
 
 t.test("a node's label has no names that only one machine knows", { skip }, async t => {
@@ -135,7 +135,7 @@ Host gate
 `,
   );
   const jump = "root@203.0.113.7:2222,root@10.0.0.1";
-  t.same(await routeTo(parseSshHost("ssh://far")), {
+  t.strictSame(await routeTo(parseSshHost("ssh://far")), {
     address: "root@10.0.0.5",
     jump,
     alias: "far",
@@ -172,7 +172,7 @@ t.test("no connection gets more sessions than sshd allows", { skip }, async t =>
   const clients = Array.from({ length: 11 }, () => connect(path));
   const names = await Promise.all(clients.map(async one => String(await once(one, "data"))));
   for (const one of clients) one.destroy();
-  t.same(
+  t.strictSame(
     [...Map.groupBy(names, String).values()].map(({ length }) => length),
     [8, 3],
   );

@@ -95,7 +95,7 @@ t.test("update changes nothing if one of its flags is invalid", async t => {
   const words = ["update", "--allow-privileged", "--cert-expiry", "soon"];
   const { error } = await runProgram(daemon.socket, words, addSwarmCommands);
   t.match(error?.message, /invalid argument "soon" for "--cert-expiry"/);
-  t.same(daemon.seen, []);
+  t.strictSame(daemon.seen, []);
 });
 
 t.test("update keeps all other settings", async t => {
@@ -142,7 +142,7 @@ t.test("the keys of locked managers", async t => {
   const run = (words: string[], input = "") =>
     runProgram(daemon.socket, words, addSwarmCommands, Buffer.from(input));
   t.equal((await run(["unlock"], KEY)).error, null);
-  t.same(daemon.seen.pop()?.body, { UnlockKey: KEY });
+  t.strictSame(daemon.seen.pop()?.body, { UnlockKey: KEY });
   answers["GET /info"] = info("active");
   t.match((await run(["unlock"], KEY)).error, { message: "swarm is not locked" });
   answers["GET /info"] = info("inactive");
@@ -230,7 +230,7 @@ t.test("networks can have all options of docker", async t => {
     },
   });
   await run("connect", "--alias", "x", "--ip", "10.1.0.7", "--link", "db:db", "n", "web");
-  t.same(daemon.seen.pop()?.body, {
+  t.strictSame(daemon.seen.pop()?.body, {
     Container: "web",
     EndpointConfig: {
       IPAMConfig: { IPv4Address: "10.1.0.7" },
@@ -239,7 +239,7 @@ t.test("networks can have all options of docker", async t => {
     },
   });
   await run("disconnect", "-f", "n", "web");
-  t.same(daemon.seen.pop()?.body, { Container: "web", Force: true });
+  t.strictSame(daemon.seen.pop()?.body, { Container: "web", Force: true });
   t.match((await run("rm", "nosuch")).error, { message: /no such thing/ });
   t.equal((await run("rm", "-f", "nosuch")).error, null);
 });
@@ -248,7 +248,7 @@ t.test("a secret can have a driver instead of data", async t => {
   const daemon = await fakeDaemon(t, { "POST /secrets/create": { ID: "id1" } });
   const words = ["secret", "create", "-d", "vault", "key"];
   t.equal((await runProgram(daemon.socket, words, addObjectCommands)).error, null);
-  t.same(daemon.seen.pop()?.body, { Name: "key", Labels: {}, Driver: { Name: "vault" } });
+  t.strictSame(daemon.seen.pop()?.body, { Name: "key", Labels: {}, Driver: { Name: "vault" } });
 });
 
 t.test("stack rm can wait for the end of the tasks", async t => {
@@ -306,20 +306,21 @@ t.test("switches accept a value like docker's", t => {
   addServiceWriteCommands(service, {} as never);
   const plain = (...words: string[]) => plainSwitches(program, words);
   const create = ["service", "create"];
-  t.same(plain(...create, "--tty=true", "--read-only=0", "--detach=false", "i", "--tty=false"), [
-    ...[...create, "--tty", "--read-only-off", "i", "--tty=false"],
-  ]);
-  t.same(plain("service", "update", "web", "--init=false", "--name=true"), [
+  t.strictSame(
+    plain(...create, "--tty=true", "--read-only=0", "--detach=false", "i", "--tty=false"),
+    [...[...create, "--tty", "--read-only-off", "i", "--tty=false"]],
+  );
+  t.strictSame(plain("service", "update", "web", "--init=false", "--name=true"), [
     ...["service", "update", "web", "--init-off", "--name=true"],
   ]);
-  t.same(plain("-H", "service", ...create, "--name", "--tty=true"), [
+  t.strictSame(plain("-H", "service", ...create, "--name", "--tty=true"), [
     ...["-H", "service", ...create, "--name", "--tty=true"],
   ]);
   addContainerCommands(program, {} as never);
   const foreign = ["ci.1", "podman", "run", "--tty=false", "--privileged=true"];
-  t.same(plain("exec", "--tty=true", ...foreign), ["exec", "--tty", ...foreign]);
+  t.strictSame(plain("exec", "--tty=true", ...foreign), ["exec", "--tty", ...foreign]);
   addNetworkCommands(program, {} as never);
   const network = ["network", "create", "inner"];
-  t.same(plain(...network, "--internal=true"), [...network, "--internal"]);
+  t.strictSame(plain(...network, "--internal=true"), [...network, "--internal"]);
   t.end();
 });

@@ -94,5 +94,5 @@ t.test("up takes its context from before or after its name", async t => {
     "up --context drill": "drill",
     up: "swarmd",
   }))
-    t.same((await parsed(line, "up")).commands.map(contextNameOf), [name], line);
+    t.strictSame((await parsed(line, "up")).commands.map(contextNameOf), [name], line);
 });

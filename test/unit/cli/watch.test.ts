@@ -109,17 +109,17 @@ t.test("top shows tables of the cluster", async t => {
   t.equal(summary(one), "2/3 hosts ready, leader m1, 1 services, 1 tasks running");
   const used = { cpus: 0.25, memoryBytes: GIB / 2 };
   const usage = { hosts: new Map([["w1", used]]), tasks: new Map([["t1", used]]) };
-  t.same(table(hostTable(one, usage), 80, null), [
+  t.strictSame(table(hostTable(one, usage), 80, null), [
     "HOST  ROLE    STATE  TASKS  CPU    RESERVED  MEMORY  RESERVED  DISK FREE  INODES",
     "m1    leader  ready  0      -/4    0         -/8G    0G        -          -",
     "w1    worker  ready  1      0.3/4  0.5       0.5/8G  1G        -          -",
     "w2    worker  down   0      -/4    0         -/8G    0G        -          -",
   ]);
-  t.same(table(serviceTable(one, NOW, usage), 80, null), [
+  t.strictSame(table(serviceTable(one, NOW, usage), 80, null), [
     "SERVICE  MODE        REPLICAS  CPU   MEMORY  IMAGE  STATUS",
     "web      replicated  1/2       0.25  512M    app:1  web.2: no suitable node (2 …",
   ]);
-  t.same(table(taskTable(one, NOW, usage), 70, null), [
+  t.strictSame(table(taskTable(one, NOW, usage), 70, null), [
     "TASK   HOST  STATE    SINCE           CPU   MEMORY  WHY",
     "web.1  w1    running  About a minute  0.25  512M",
     "web.2        pending  About a minute  -     -       no suitable node …",
@@ -191,7 +191,7 @@ t.test("each step of a task is an event with a reason", async t => {
   t.match(event, { action: "update", attributes: { "replicas.old": "2", "replicas.new": "5" } });
   const matches = (...filters: [string, string[]][]): boolean =>
     event !== null && matchesEvent(event, new Map(filters));
-  t.same(
+  t.strictSame(
     [
       matches(["service", ["web"]]),
       matches(["type", ["task", "service"]]),
@@ -240,7 +240,7 @@ t.test("keys choose what the screen shows", async t => {
   const rowOf = (cell: string) => ({ ref: cell, service: "", cells: [cell], isBad: false });
   const cells = { header: ["CPU"], rows: ["0.4", "-", "12", "0.15"].map(rowOf) };
   const sorted = shownRows(cells, { ...FIRST_SCREEN, sortBy: 0 });
-  t.same(
+  t.strictSame(
     sorted.map(({ ref }) => ref),
     ["12", "0.4", "0.15", "-"],
     "the largest number is first",
@@ -286,8 +286,8 @@ t.test("a reader whose connection breaks misses nothing", async t => {
   });
   const { out, error } = await runProgram(join(folder, "s"), ["events"], addWatchCommands);
   t.match(error, { message: /enough/ });
-  t.same(asked, ["", "?since=7", ""]);
-  t.same(out.match(/created t\d/g), ["created t1", "created t2"]);
+  t.strictSame(asked, ["", "?since=7", ""]);
+  t.strictSame(out.match(/created t\d/g), ["created t1", "created t2"]);
 });
 
 t.test("events go on when the manager has restarted, and end when it was demoted", async t => {
@@ -324,7 +324,7 @@ t.test("events go on when the manager has restarted, and end when it was demoted
     rmSync(folder, { recursive: true });
   });
   const { out, error } = await runProgram(join(folder, "s"), ["events"], addWatchCommands);
-  t.same(out.match(/created t\d/g), ["created t1", "created t2"]);
+  t.strictSame(out.match(/created t\d/g), ["created t1", "created t2"]);
   t.match(error, { message: /Worker nodes can't/ });
 });
 
@@ -364,7 +364,12 @@ t.test("events --since begins with the past", async t => {
   t.teardown(() => server.close());
   const { out } = await runProgram(socket, ["events", "--since", "10"], addWatchCommands);
   const told = [...out.matchAll(/Z (\w+ \w+) (\w+)/g)].map(([, what, id]) => `${what} ${id}`);
-  t.same(told, ["task created t1", "service update web", "task failed t1", "task created t3"]);
+  t.strictSame(told, [
+    "task created t1",
+    "service update web",
+    "task failed t1",
+    "task created t3",
+  ]);
   t.match(asked[1], /^\/events\?since=10&until=\d+&filters=/);
 });
 

@@ -36,7 +36,7 @@ t.test("a published port moves to another service of the stack", async t => {
     "services: {web: {image: a, ports: ['81:80']}, admin: {image: a}, proxy: {image: a, ports: ['80:80']}}",
   );
   t.equal(error, null);
-  t.same(out.match(/st_\w+/g), ["st_admin", "st_web", "st_proxy"]);
+  t.strictSame(out.match(/st_\w+/g), ["st_admin", "st_web", "st_proxy"]);
 });
 
 t.test("a service that gives up a port is still deployed after those it waits for", async t => {
@@ -50,7 +50,7 @@ t.test("a service that gives up a port is still deployed after those it waits fo
     `services: {api: {image: a, ports: ['80:80']}, ${job}}}, web: {image: a, ${waits}}}`,
   );
   t.equal(error, null);
-  t.same(out.match(/st_\w+/g), ["st_job", "st_web", "st_api"]);
+  t.strictSame(out.match(/st_\w+/g), ["st_job", "st_web", "st_api"]);
 });
 
 t.test("a service that changes its mode says what to do", async t => {
@@ -144,7 +144,7 @@ t.test("--prune keeps the services of other profiles", async t => {
   const tool = "tool: {image: a, profiles: [ops]}";
   await deploy(`services: {web: {image: a}, old: {image: a}, ${tool}}`, "--profile", "ops");
   const { out } = await deploy(`services: {web: {image: a}, ${tool}}`, "--prune");
-  t.same(out.match(/Removing .*/g), ["Removing service st_old"]);
+  t.strictSame(out.match(/Removing .*/g), ["Removing service st_old"]);
 });
 
 t.test("host names move between the services of a stack without a gap", async t => {
@@ -166,7 +166,7 @@ t.test("host names move between the services of a stack without a gap", async t 
   t.match((await deploy(file("old.test,www.test", "next.test,www.test"))).error, {
     message: /www.test belongs to service st_blue/,
   });
-  t.same(owners, ["st_green", "st_blue"]);
+  t.strictSame(owners, ["st_green", "st_blue"]);
 });
 
 t.test("services exchange their published ports", async t => {
@@ -193,9 +193,9 @@ t.test("services exchange their published ports", async t => {
   t.equal(two.error, null);
   t.match(two.out, /^Exchanged published ports of services st_web, st_admin$/m);
   t.match(two.err, /^service st_admin: port 80/m);
-  t.same(await held(), ["admin 80 80=127.0.0.1", "log 82", "web 81"]);
+  t.strictSame(await held(), ["admin 80 80=127.0.0.1", "log 82", "web 81"]);
   t.equal((await deploy(file({ web: "82", admin: "81", log: "80" }))).error, null);
-  t.same(
+  t.strictSame(
     await held(),
     ["admin 81", "log 80", "web 82"],
     "three services can exchange their ports in a circle",
@@ -207,7 +207,7 @@ t.test("services exchange their published ports", async t => {
     null,
     "ports can move although a service must wait for the one that takes its port",
   );
-  t.same(await held(), ["admin 82", "log 80", "web 83"]);
+  t.strictSame(await held(), ["admin 82", "log 80", "web 83"]);
 });
 
 t.test("an update is sent again if only the version of the service has changed", async t => {
@@ -243,7 +243,7 @@ t.test("an update is sent again if only the version of the service has changed",
     await deployStack(file, options, deps).catch(error => sent.push(errorMessage(error)));
     return sent;
   };
-  t.same(await run({}), [1, 2]);
+  t.strictSame(await run({}), [1, 2]);
   const other = { Spec: { Name: "st_a", Labels: { other: "user" } } };
   t.match(
     await run(other),

@@ -75,7 +75,7 @@ t.test("an empty variable is named before the error that it causes", async t => 
     ran.error?.message,
     "standard input: line 1: invalid image reference for service a: invalid reference format",
   );
-  t.same(ran.err.match(/^The variable \S+ is not set/gm), ["The variable TAG is not set"]);
+  t.strictSame(ran.err.match(/^The variable \S+ is not set/gm), ["The variable TAG is not set"]);
 });
 
 t.test("a file for docker compose alone says how to deploy it", async t => {
@@ -90,7 +90,7 @@ t.test("an invalid file changes nothing", async t => {
   const input = "services: {a: {image: a}, b: {image: b, secrets: [none]}}";
   const { swarm, ran } = await deploy(t, input, {}, ["--prune"]);
   t.equal(ran.error?.message, 'standard input: line 1: service b: undefined secret "none"');
-  t.same(swarm.requests, []);
+  t.strictSame(swarm.requests, []);
 });
 
 t.test("keys that docker's command line loses are kept", async t => {
@@ -132,7 +132,7 @@ t.test("network_mode makes a companion", async t => {
   const refused = async (keys: string, why: RegExp): Promise<void> => {
     const other = await deploy(t, `${SHOP}  log: { image: log, ${keys} }`);
     t.match(other.ran.error?.message, why);
-    t.same(other.swarm.requests, [], "a refused file sends no request");
+    t.strictSame(other.swarm.requests, [], "a refused file sends no request");
   };
   const shared = "network_mode: 'service:app'";
   await refused("network_mode: 'service:nothing'", /the file has no service "nothing"/);
@@ -155,7 +155,7 @@ t.test("networks are created before secrets, configs and services", async t => {
     `services: {a: {image: a, secrets: [s], configs: [c]}}\n${objects}`,
   );
   const made = swarm.requests.filter(({ method }) => method === "POST").map(({ path }) => path);
-  t.same(made, [
+  t.strictSame(made, [
     "/networks/create",
     "/secrets/create",
     "/configs/create",
@@ -175,7 +175,7 @@ t.test("YAML is read as by docker, and errors have a line number", async t => {
   refuses("a: b: c\n", /^yaml: line 1: mapping values are not allowed in this context$/);
   refuses("1: x\n", /^yaml: line 1: the key 1 is not a string: put it in quotes$/);
   refuses("a: [*b]\n", /unknown anchor 'b' referenced/);
-  t.same(readYaml("{a: 0400, b: 0o17, c: 1_000, d: yes, e: .5, f: ~, g: !!str 5}").dict, {
+  t.strictSame(readYaml("{a: 0400, b: 0o17, c: 1_000, d: yes, e: .5, f: ~, g: !!str 5}").dict, {
     a: 256,
     b: 15,
     c: 1000,
@@ -184,11 +184,14 @@ t.test("YAML is read as by docker, and errors have a line number", async t => {
     f: null,
     g: "5",
   });
-  t.same(readYaml("x: &x {a: 1, b: 1}\ny: &y {b: 2, c: 2}\nz: {<<: [*x, *y], c: 3}\n").dict["z"], {
-    a: 1,
-    b: 1,
-    c: 3,
-  });
+  t.strictSame(
+    readYaml("x: &x {a: 1, b: 1}\ny: &y {b: 2, c: 2}\nz: {<<: [*x, *y], c: 3}\n").dict["z"],
+    {
+      a: 1,
+      b: 1,
+      c: 3,
+    },
+  );
 });
 
 t.test("the growth of a file by aliases is limited", async t => {
@@ -206,7 +209,7 @@ t.test("each alias counts once, with its content", async t => {
   t.equal(Object.keys(dict["services"] ?? {}).length, 2_000);
   t.throws(() => readYaml("a: &a {b: *a}"), { message: "yaml: anchor 'a' value contains itself" });
   t.throws(() => readYaml("a: *b"), { message: "yaml: unknown anchor 'b' referenced" });
-  t.same(readYaml("a: &a 1\nb: *a\nc: &a 2\nd: *a").dict, { a: 1, b: 1, c: 2, d: 2 });
+  t.strictSame(readYaml("a: &a 1\nb: *a\nc: &a 2\nd: *a").dict, { a: 1, b: 1, c: 2, d: 2 });
 });
 
 t.test("files of other editors and systems can be read", async t => {
@@ -219,14 +222,15 @@ t.test("files of other editors and systems can be read", async t => {
     return file.services["web"]?.["environment"];
   };
   const good = { "UTF-8": Buffer.from(text), "with a mark": Buffer.from(`\ufeff${text}`), utf16 };
-  for (const [name, bytes] of Object.entries(good)) t.same(await read(bytes), { T: "Grüße" }, name);
+  for (const [name, bytes] of Object.entries(good))
+    t.strictSame(await read(bytes), { T: "Grüße" }, name);
   const lines = "services:\r  web:\r    image: a\r    environment: {T: Grüße}\r";
-  t.same(
+  t.strictSame(
     await read(Buffer.from(lines)),
     { T: "Grüße" },
     "lines that end with a carriage return are read",
   );
-  t.same(
+  t.strictSame(
     await read(Buffer.from(utf16).swap16()),
     { T: "Grüße" },
     "UTF-16 with the other byte order is read",
@@ -412,14 +416,14 @@ t.test("services start in the order of depends_on", async t => {
   const made = swarm.requests
     .filter(({ path }) => path === "/services/create")
     .map(({ body }) => body as ServiceSpec);
-  t.same(
+  t.strictSame(
     made.map(({ Name, Labels }) => `${Name} ${Labels?.["swarmd.after"]}`),
     [
       ...["st_db undefined", "st_step db:healthy", "st_log undefined"],
       ...["st_api step:completed,log:optional", "st_web log,api"],
     ],
   );
-  t.same(
+  t.strictSame(
     made[1]?.Mode,
     { ReplicatedJob: {} },
     "a service that others wait for to complete is a job",
@@ -447,7 +451,7 @@ t.test("an impossible order is refused before any change", async t => {
   for (const [services, expected] of cases) {
     const { swarm, ran } = await deploy(t, `services: {${services}}`);
     t.match(ran.error?.message, expected);
-    t.same(swarm.requests, [], services);
+    t.strictSame(swarm.requests, [], services);
   }
 });
 
@@ -460,7 +464,7 @@ t.test("all faults of a file are reported, each with its line", async t => {
     ...["services:", "  web:", "    imgae: a", "    ports: ['80:80', '99999:1']", "  db:"],
     ...["    image: [b]", "    environment: {A: 1}", "    deploy:", "      replicas: two"],
   ];
-  t.same((await faults(form)).split("\n"), [
+  t.strictSame((await faults(form)).split("\n"), [
     "line 3: services.web Additional property imgae is not allowed",
     "line 4: services.web.ports.1 Does not match format 'ports'",
     "line 6: services.db.image must be a string",
@@ -471,7 +475,7 @@ t.test("all faults of a file are reported, each with its line", async t => {
   const meaning = [
     ...["services:", "  a: {image: a, secrets: [x]}", "  b:", "    image: b", "    networks: [n]"],
   ];
-  t.same((await faults(meaning)).split("\n"), [
+  t.strictSame((await faults(meaning)).split("\n"), [
     'line 2: service a: undefined secret "x"',
     'line 3: service b: undefined network "n"',
   ]);
@@ -513,14 +517,14 @@ t.test("!reset and !override change the values of earlier files", async t => {
 `;
   const reset = await load(base, "services: {a: {ports: !reset [], environment: {A: !reset }}}");
   t.equal(reset["ports"], undefined);
-  t.same(reset["environment"], { B: "2" });
+  t.strictSame(reset["environment"], { B: "2" });
   const other = await load(
     base,
     "services: {a: {ports: !override ['81:81'], deploy: !override {replicas: 1}}}",
   );
   t.match(other["ports"], exactly([{ published: 81 }]));
   t.equal((other["ports"] as readonly unknown[]).length, 1);
-  t.same(other["deploy"], { replicas: 1 });
+  t.strictSame(other["deploy"], { replicas: 1 });
   const alias = "x-none: &none !reset null\nservices: {a: {deploy: *none}}";
   t.equal((await load(base, alias))["deploy"], undefined);
   await t.rejects(load(base, "services: {a: {ports: [!reset '80:80']}}"), {
@@ -541,19 +545,23 @@ secrets: {own: {file: missing}}
       .map(({ body }) => (body as ServiceSpec).Name);
   const without = await deploy(t, text);
   t.equal(without.ran.error, null);
-  t.same(made(without), ["st_web"]);
+  t.strictSame(made(without), ["st_web"]);
   t.match(without.ran.err, "profiles are not active: tool (ops), db (dev). Use --profile");
-  t.same(made(await deploy(t, text, {}, ["--profile", "dev"])), ["st_db", "st_web"]);
+  t.strictSame(made(await deploy(t, text, {}, ["--profile", "dev"])), ["st_db", "st_web"]);
   const alone = text
     .replace("env_file: missing.env, secrets: [own], ", "")
     .replace("secrets: {own: {file: missing}}", "");
   const refused = await deploy(t, alone, {}, ["--profile", "ops"]);
   t.match(refused.ran.error?.message, 'undefined service "db": it needs --profile dev');
-  t.same(made(await deploy(t, alone, {}, ["--profile", "*"])), ["st_db", "st_tool", "st_web"]);
+  t.strictSame(made(await deploy(t, alone, {}, ["--profile", "*"])), [
+    "st_db",
+    "st_tool",
+    "st_web",
+  ]);
   const deps = { cwd: folder(t), warn: () => undefined, input: async () => Buffer.from(text) };
   const environment = { COMPOSE_PROFILES: "test, dev" };
   const file = await loadStackFiles({ files: ["-"], verb: "config" }, { ...deps, environment });
-  t.same(Object.keys(file.services), ["db", "web"]);
+  t.strictSame(Object.keys(file.services), ["db", "web"]);
 });
 
 t.test("values of an env_file that docker compose reads in another way are named", async t => {
@@ -570,19 +578,19 @@ t.test("values of an env_file that docker compose reads in another way are named
     writeFileSync(join(dir, "e.env"), `\ufeff${lines.join("\r\n")}`, encoding);
     const file = await loadStackFiles({ files: ["-"], verb: "config" }, deps);
     const values = { A: "b c", Q: '"q"', S: "s ", C: "c # note", H: "a#b", OWN: " mine " };
-    t.same(
+    t.strictSame(
       file.services["a"]?.["environment"],
       values,
       "environment values are those of `docker stack`",
     );
     const labels = { A: "b c", Q: "q", S: "s", C: "c", H: "a#b", OWN: "" };
-    t.same(file.services["a"]?.["labels"], labels, "labels are those of `docker compose`");
+    t.strictSame(file.services["a"]?.["labels"], labels, "labels are those of `docker compose`");
     t.match(
       told.pop(),
       /e\.env: quotes, .* docker compose: Q \(line 2\), S \(line 4\), C \(line 5\)$/,
     );
   }
-  t.same(told, []);
+  t.strictSame(told, []);
 });
 
 t.test("files are read as people copy them", async t => {
@@ -630,7 +638,7 @@ t.test("a printed file can be read again", async t => {
   await assertProperty(
     fc.property(value, one => {
       const text = writeYaml(printFile({ ...file, extras: { "x-a": one } }));
-      t.same(readYaml(text).dict["x-a"], one);
+      t.strictSame(readYaml(text).dict["x-a"], structuredClone(one));
     }),
     { numRuns: 300, examples: [[{ "<<": [] }], [{ "two\nlines": 1 }]] },
   );
@@ -646,7 +654,7 @@ t.test("durations, sizes and processors", async t => {
   t.equal(parseSize("1.5 GiB"), 1_610_612_736);
   t.equal(parseCpus("0.001"), 1_000_000);
   t.equal(parseCpus("1e-3"), 1_000_000);
-  t.same(["0", "1k", "64m", "32 MB", "7b", "512Mi"].map(parseSize), [
+  t.strictSame(["0", "1k", "64m", "32 MB", "7b", "512Mi"].map(parseSize), [
     ...[0, 2 ** 10, 2 ** 26, 2 ** 25, 7, 2 ** 29],
   ]);
   t.throws(() => parseCpus("0.0000000001"), { message: "value is too precise" });
@@ -656,7 +664,7 @@ t.test("durations, sizes and processors", async t => {
 });
 
 t.test("commands are split into words", async t => {
-  t.same(splitShell(`a "b \\" c"  'd e' f\\ g # said\nh`), ["a", 'b " c', "d e", "f g", "h"]);
+  t.strictSame(splitShell(`a "b \\" c"  'd e' f\\ g # said\nh`), ["a", 'b " c', "d e", "f g", "h"]);
   t.throws(() => splitShell("a\\"), { message: "EOF found after escape character" });
 });
 
@@ -695,19 +703,19 @@ t.test("credentials can come from a helper", async t => {
     JSON.parse(
       Buffer.from(await registryAuth(image, { environment, warn: t.fail }), "base64url").toString(),
     );
-  t.same(await decode("r.example/x"), {
+  t.strictSame(await decode("r.example/x"), {
     username: "me",
     password: "word",
     serveraddress: "r.example",
   });
-  t.same(await decode("other.example/x"), {});
+  t.strictSame(await decode("other.example/x"), {});
 });
 
 t.test("several files in one flag are CSV, as in docker", async t => {
-  t.same(csvFields("a.yml,b.yml"), ["a.yml", "b.yml"]);
-  t.same(csvFields('"a,b.yml","c ""d"".yml",e'), ["a,b.yml", 'c "d".yml', "e"]);
-  t.same(csvFields("a,"), ["a", ""]);
-  t.same(csvFields(""), []);
+  t.strictSame(csvFields("a.yml,b.yml"), ["a.yml", "b.yml"]);
+  t.strictSame(csvFields('"a,b.yml","c ""d"".yml",e'), ["a,b.yml", 'c "d".yml', "e"]);
+  t.strictSame(csvFields("a,"), ["a", ""]);
+  t.strictSame(csvFields(""), []);
   for (const bad of ['a"b', '"a"b', '"a', '"a",b"']) t.equal(csvFields(bad), null, bad);
 });
 

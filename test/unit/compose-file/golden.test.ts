@@ -131,19 +131,22 @@ for (const one of STACK_CASES) {
     const golden = { ...recorded, err: told.map(withoutSupported).filter(line => line !== "") };
     const outcome = await outcomeHere(one, dir);
     if (one.foundBefore === true) {
-      t.same(outcome?.err, golden.err);
-      t.same(outcome?.requests, [], "`stack config` sends no request");
+      t.strictSame(outcome?.err, golden.err);
+      t.strictSame(outcome?.requests, [], "`stack config` sends no request");
       return;
     }
     const ofDocker = { ...outcome, out: outcome?.out.filter(line => !PRINTED_ADDRESS.test(line)) };
     if (!isReadAgain(one)) {
-      t.same(ofDocker, golden);
+      t.strictSame(ofDocker, golden);
       return;
     }
-    t.same(ofDocker, { ...golden, out: golden.out.map(line => line.replaceAll("$", "$$$$")) });
+    t.strictSame(ofDocker, {
+      ...golden,
+      out: golden.out.map(line => line.replaceAll("$", "$$$$")),
+    });
     const printed = (outcome?.out ?? []).join("\n").replaceAll("<files>", files);
     const again = await outcomeHere({ ...one, runs: [["config", "-c", "-"]], input: printed }, dir);
-    t.same(again?.out, outcome?.out, "the printed file gives the same services");
+    t.strictSame(again?.out, outcome?.out, "the printed file gives the same services");
   });
 }
 

@@ -56,7 +56,7 @@ services:
     networks: [n]
 networks: {n: {attachable: "yes"}}
 `);
-  t.same(loose, plain);
+  t.strictSame(loose, plain);
 });
 
 t.test("swap can be without a limit", async t => {

@@ -20,7 +20,7 @@ function read(keys: string, told: string[]): ReturnType<typeof loadStackFiles> {
 async function hostname(t: Test, value: string): Promise<unknown> {
   const told: string[] = [];
   const file = await read(`hostname: '${value}'`, told);
-  t.same(told, [], `no warning for ${value}`);
+  t.strictSame(told, [], `no warning for ${value}`);
   return file.services["a"]?.["hostname"];
 }
 
@@ -56,6 +56,6 @@ t.test("a variable can be replaced if it is set", async t => {
 t.test("an empty variable that gets the caller's value is named", async t => {
   const told: string[] = [];
   const file = await read('environment: {SET: "", EMPTY: "", NONE: "", HOST: }', told);
-  t.same(file.services["a"]?.["environment"], { SET: "set", EMPTY: "", NONE: "", HOST: "h" });
+  t.strictSame(file.services["a"]?.["environment"], { SET: "set", EMPTY: "", NONE: "", HOST: "h" });
   t.match(told.join(), /^empty variables get the values of your own environment.*: SET$/);
 });

@@ -37,7 +37,7 @@ t.test("a port may open late, and sites of other projects do not count", async t
     early.pop() ?? SITE,
     { ...WRONG, serviceId: "x" },
   ]);
-  t.same([error, out], [null, "shop is running:\n  web: https://a.example\n"]);
+  t.strictSame([error, out], [null, "shop is running:\n  web: https://a.example\n"]);
 });
 
 t.test("the end names a failing site, and a step for which nothing has waited", async t => {

@@ -24,10 +24,10 @@ function baseOf(text: string, more = {}, pinned: string[] = []): unknown {
 }
 
 t.test("the base image is that of the target stage", async t => {
-  t.same(baseOf(STAGES), { name: "python:3.11-slim", addedLayers: 4 });
-  t.same(baseOf(STAGES.replaceAll("\n", "\r\n")), baseOf(STAGES));
+  t.strictSame(baseOf(STAGES), { name: "python:3.11-slim", addedLayers: 4 });
+  t.strictSame(baseOf(STAGES.replaceAll("\n", "\r\n")), baseOf(STAGES));
   t.match(baseOf(STAGES, { environment: { VERSION: "3.12" } }), { name: "python:3.12-slim" });
-  t.same(baseOf(STAGES, { flags: ["--target", "tool"] }), { name: "golang", addedLayers: 1 });
+  t.strictSame(baseOf(STAGES, { flags: ["--target", "tool"] }), { name: "golang", addedLayers: 1 });
   for (const text of ["", "FROM scratch", "FROM $UNSET"]) t.equal(baseOf(text), null, text);
 });
 

@@ -52,7 +52,11 @@ async function aSite(t: Test, mounted: string, rules: string) {
   const up = async (files: Files, declared?: Declared) => {
     const directory = clone(files, declared);
     const started = await start(await host.specsOf(directory));
-    t.same(await host.specsOf(directory), host.deployed, "a second deployment changes nothing");
+    t.strictSame(
+      await host.specsOf(directory),
+      host.deployed,
+      "a second deployment changes nothing",
+    );
     return started;
   };
   /** Deploys with the labels that 0.6 has given the mount. */
@@ -68,21 +72,24 @@ t.test("build output follows the project, and keeps what a container has changed
   for (const mounted of ["dist", "web/dist/browser"]) {
     const { up } = await aSite(t, mounted, "dist");
     (await up({ "js/app": "1", conf: "1" })).write("conf");
-    t.same((await up({ "js/app": "2", conf: "2" })).seen, { "js/app": "2", conf: "container" });
+    t.strictSame((await up({ "js/app": "2", conf: "2" })).seen, {
+      "js/app": "2",
+      conf: "container",
+    });
   }
 });
 
 t.test("build output follows although the first checkout lacked it", async t => {
   const { up } = await aSite(t, "dist", "dist");
   await up({});
-  for (const app of ["1", "2"]) t.same((await up({ app })).seen, { app });
+  for (const app of ["1", "2"]) t.strictSame((await up({ app })).seen, { app });
 });
 
 t.test("build output that is listed as data stays", async t => {
   const { up } = await aSite(t, "dist", "dist");
   await up({ app: "1" });
-  t.same((await up({ app: "2" }, { data: ["./dist"], code: ["./dist"] })).seen, { app: "1" });
-  t.same((await up({ app: "3" })).seen, { app: "1" }, "the cluster remembers it");
+  t.strictSame((await up({ app: "2" }, { data: ["./dist"], code: ["./dist"] })).seen, { app: "1" });
+  t.strictSame((await up({ app: "3" })).seen, { app: "1" }, "the cluster remembers it");
 });
 
 for (const { mounted, prefix, tracked } of [
@@ -100,12 +107,12 @@ for (const { mounted, prefix, tracked } of [
     for (const key of ["data", "code"]) {
       const { host, up } = await aSite(t, mounted, "media");
       await up(first);
-      t.same((await up(files({}))).seen, first, "a checkout without them");
+      t.strictSame((await up(files({}))).seen, first, "a checkout without them");
       await t.rejects(up(second), UNDECIDED);
       host.deployed = [];
       await t.rejects(up(second), /static\/media: a, b/, "after down");
-      t.same((await up(second, { [key]: listed })).seen, key === "code" ? second : first);
-      t.same(host.warnings, []);
+      t.strictSame((await up(second, { [key]: listed })).seen, key === "code" ? second : first);
+      t.strictSame(host.warnings, []);
     }
   });
 
@@ -113,23 +120,23 @@ for (const { mounted, prefix, tracked } of [
     const { host, up } = await aSite(t, mounted, "media");
     (await up(first)).write(`${prefix}b`);
     await up(first);
-    t.same(host.warnings, []);
-    t.same((await up(files({ a: "1", b: "2" }))).seen, files({ a: "1", b: "container" }));
+    t.strictSame(host.warnings, []);
+    t.strictSame((await up(files({ a: "1", b: "2" }))).seen, files({ a: "1", b: "container" }));
     t.match(host.warnings.join(), /^.\/static\/media: not sent: b. It is data/);
     t.strictSame(host.withheld, [], "a file that was never sent is only named");
     await up(second);
     t.match(host.withheld, exactly([{ shown: "./static/media", files: exactly(["a"]) }]));
-    t.same((await up(second, { code: listed })).seen, files({ a: "2", b: "container" }));
+    t.strictSame((await up(second, { code: listed })).seen, files({ a: "2", b: "container" }));
   });
 
   t.test(`build output inside it follows alone (mount of ${mounted})`, async t => {
     const { up } = await aSite(t, mounted, "media");
     const version = (a: string, built: string) => files({ a, "x/assets/app": built });
     const { write } = await up(version("1", "1"));
-    t.same((await up(version("1", "2"))).seen, version("1", "2"));
+    t.strictSame((await up(version("1", "2"))).seen, version("1", "2"));
     await t.rejects(up(version("3", "3")), UNDECIDED);
     write(`${prefix}b`);
-    t.has((await up(version("3", "3"))).seen, version("1", "3"));
+    t.hasStrict((await up(version("3", "3"))).seen, version("1", "3"));
   });
 
   t.test(`it follows once it is mounted with :ro (mount of ${mounted})`, async t => {
@@ -138,7 +145,7 @@ for (const { mounted, prefix, tracked } of [
     const volumes = prefix
       ? ["./static:/m", "./static/media:/m/media:ro"]
       : ["./static/media:/m:ro"];
-    t.same((await up(second, { volumes })).seen, second);
+    t.strictSame((await up(second, { volumes })).seen, second);
   });
 
   t.test(`a copy without a repository does not make it code (mount of ${mounted})`, async t => {
@@ -154,27 +161,27 @@ t.test("a volume that containers have filled is data, whatever this machine has"
   const { host, clone, up } = await aSite(t, "uploads", "uploads/*\n!.gitkeep");
   (await up({ ".gitkeep": "" })).write("a");
   for (const volumes of [["./uploads:/m:ro"], ["./uploads:/m"]]) {
-    t.same((await up({ ".gitkeep": "", a: "test" }, { volumes })).seen, { a: "container" });
+    t.strictSame((await up({ ".gitkeep": "", a: "test" }, { volumes })).seen, { a: "container" });
     t.match(host.warnings.join(), /not sent: a\./);
   }
-  t.same(
+  t.strictSame(
     await host.specsOf(clone({ b: "test" }, { code: ["."] })),
     host.deployed,
     "also below code",
   );
   const linked = clone({});
   symlinkSync(writeProject(t, { a: "" }), join(linked, "uploads"));
-  t.same(await host.specsOf(linked), host.deployed);
+  t.strictSame(await host.specsOf(linked), host.deployed);
 });
 
 t.test("build output that 0.6 has made data follows from its next change on", async t => {
   const { host, clone, start, up, upAsBefore } = await aSite(t, "dist", "dist");
   const { specs, write } = await upAsBefore({ app: "1", conf: "1" }, SEED_LABELS);
   write("conf");
-  t.same(await host.specsOf(clone({ app: "1", conf: "1" })), specs);
+  t.strictSame(await host.specsOf(clone({ app: "1", conf: "1" })), specs);
   for (const app of ["2", "3"]) {
-    t.same((await up({ app, conf: app })).seen, { app, conf: "container" });
-    t.same((await start(specs)).seen, { app: "1", conf: "container" }, "a rollback");
+    t.strictSame((await up({ app, conf: app })).seen, { app, conf: "container" });
+    t.strictSame((await start(specs)).seen, { app: "1", conf: "container" }, "a rollback");
   }
 });
 
@@ -188,17 +195,17 @@ t.test("a directory that 0.6 has updated by half is found, and completed", async
   });
   const labels = { [IGNORED_LABEL]: "core/lib" };
   const { specs } = await upAsBefore(version("1"), labels);
-  t.same(await host.specsOf(clone(version("1"))), specs);
+  t.strictSame(await host.specsOf(clone(version("1"))), specs);
   await upAsBefore(version("2"), labels);
   await t.rejects(up(version("2")), /wp\/core: lib\/a\n/);
-  t.same((await up(version("2"), { code: ["./wp/core"] })).seen, version("2"));
+  t.strictSame((await up(version("2"), { code: ["./wp/core"] })).seen, version("2"));
 });
 
 t.test("a directory that has always followed the project continues to", async t => {
   for (const tracked of [{}, { index: "" }]) {
     const { up, upAsBefore } = await aSite(t, "site", "css");
     await upAsBefore({ ...tracked, "css/all": "1" }, {});
-    t.has((await up({ ...tracked, "css/all": "2" })).seen, { "css/all": "2" });
+    t.hasStrict((await up({ ...tracked, "css/all": "2" })).seen, { "css/all": "2" });
   }
 });
 
@@ -211,7 +218,7 @@ t.test("if git fails, no new files are sent without the user's word", async t =>
   };
   await t.rejects(broken("1"), /in .\/site, because git has failed: .*index/);
   await up({ index: "1", "uploads/a": "1" });
-  t.same(await broken("1"), host.deployed);
+  t.strictSame(await broken("1"), host.deployed);
   await t.rejects(broken("2"), /git has failed/);
   await t.resolves(broken("2", { code: ["./site"], data: ["./site/uploads"] }));
 });

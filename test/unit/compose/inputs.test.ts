@@ -69,7 +69,7 @@ secrets: {tls: {file: ./tls.pem}}`,
     ".env": "API_KEY=live\nDB_PASSWORD=same",
     "staging.env": "API_KEY=test\nDB_PASSWORD=same\nCOMPOSE_PROJECT_NAME=shop_staging",
   });
-  t.same(
+  t.strictSame(
     sharesOf(await readIn(directory, { envFiles: ["staging.env"] }), await readIn(directory)).lines,
     [
       "the variables in mail.env",

@@ -46,7 +46,7 @@ t.test("the project gets the manager's variables, and none of the laptop's", asy
 });
 
 t.test("a manager that fails stops the script", async t => {
-  t.has(runRecipe(t, "echo DB_PASSWORD=half; exit 2"), { status: 2, hasRunSwarmd: false });
+  t.hasStrict(runRecipe(t, "echo DB_PASSWORD=half; exit 2"), { status: 2, hasRunSwarmd: false });
 });
 
 t.test("an empty entry stops the script", async t => {

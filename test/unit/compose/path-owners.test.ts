@@ -48,7 +48,7 @@ async function aProject(t: Test, engine = "28.0.0") {
   /** Starts the services in their order, and returns the owners that `app` sees. */
   const up = async (services: object) => {
     const found = await start(await plan(services), Object.keys(services));
-    t.same(await plan(services), host.deployed, "a second deployment changes nothing");
+    t.strictSame(await plan(services), host.deployed, "a second deployment changes nothing");
     return found;
   };
   return { host, directory, at, owners, start, plan, up };
@@ -66,7 +66,7 @@ t.test("the order in which containers start does not choose the owner", { skip }
       { another, app },
       { app, another },
     ])
-      t.same(await (await aProject(t)).up(services), [uid]);
+      t.strictSame(await (await aProject(t)).up(services), [uid]);
 });
 
 t.test("a later writer takes nothing away, and restarts nothing", { skip }, async t => {
@@ -75,14 +75,14 @@ t.test("a later writer takes nothing away, and restarts nothing", { skip }, asyn
   await up({ app });
   const [before] = host.deployed;
   const services = { another: writer(1000), app };
-  t.same(await up(services), [7]);
-  t.same(
+  t.strictSame(await up(services), [7]);
+  t.strictSame(
     host.deployed.find(({ Name }) => Name === "shop_app"),
     before,
   );
   host.deployed = [];
-  t.same(await up(services), [7], "after down");
-  t.same(
+  t.strictSame(await up(services), [7], "after down");
+  t.strictSame(
     await up({ ...services, app: writer(7, MOUNTED, "ro") }),
     [1000],
     "until it is the only one",
@@ -93,7 +93,7 @@ t.test("a later mount of a subfolder takes nothing away", { skip }, async t => {
   for (const engine of ["20.10.24", "28.0.0"]) {
     const { up } = await aProject(t, engine);
     await up({ app: writer(7) });
-    t.same(await up({ another: writer(1000, ["site/var"]), app: writer(7) }), [7], engine);
+    t.strictSame(await up({ another: writer(1000, ["site/var"]), app: writer(7) }), [7], engine);
   }
 });
 
@@ -103,11 +103,11 @@ t.test("the files follow a changed user, and its rollback", { skip }, async t =>
     const both = (uid: number) => ({ app: as(uid), worker: as(uid) });
     await up(both(0));
     writeFileSync(at("data/upload"), "");
-    t.same(await up(both(7)), [7]);
+    t.strictSame(await up(both(7)), [7]);
     const earlier = host.deployed;
-    t.same(await start(await plan(both(8)), ["worker"]), [8]);
-    t.same(await start(earlier, ["app", "worker"]), [7]);
-    t.same(await up({ app: as(9), worker: as(7) }), [7], "unless another service needs them");
+    t.strictSame(await start(await plan(both(8)), ["worker"]), [8]);
+    t.strictSame(await start(earlier, ["app", "worker"]), [7]);
+    t.strictSame(await up({ app: as(9), worker: as(7) }), [7], "unless another service needs them");
     t.equal(statSync(at("data/upload")).uid, 0);
   }
 });
@@ -116,7 +116,7 @@ t.test("a changed user gets a volume whose owner is not on record", { skip }, as
   const { host, up } = await aProject(t);
   await up({ app: writer(7) });
   for (const name of host.volumes.keys()) rmSync(`${host.directoryOf(name)}.swarmd-files.owners`);
-  t.same(await up({ app: writer(8) }), [8]);
+  t.strictSame(await up({ app: writer(8) }), [8]);
 });
 
 t.test("owners that the project or a start script has set stay", { skip }, async t => {
@@ -124,14 +124,14 @@ t.test("owners that the project or a start script has set stay", { skip }, async
   chownSync(join(directory, "site/var"), 33, 33);
   await up({ app: writer(0) });
   chownSync(at("data"), 999, 999);
-  t.same(await up({ app: writer(0), tool: writer(7) }), [7, 999, 33]);
+  t.strictSame(await up({ app: writer(0), tool: writer(7) }), [7, 999, 33]);
 });
 
 t.test("root keeps the files if it has dropped its capabilities", { skip }, async t => {
   const { up } = await aProject(t);
   const app = { ...writer(0), cap_drop: ["ALL"] };
   await up({ app });
-  t.same(await up({ app, tool: writer(7) }), [0]);
+  t.strictSame(await up({ app, tool: writer(7) }), [0]);
 });
 
 t.test("a one-off task takes files from root, but not from a service", { skip }, async t => {
@@ -140,9 +140,9 @@ t.test("a one-off task takes files from root, but not from a service", { skip },
     [0, 8],
     [7, 7],
   ] as const) {
-    t.same(await up({ app: writer(uid) }), [uid]);
+    t.strictSame(await up({ app: writer(uid) }), [uid]);
     const [spec = {}] = await plan({ app: writer(8) });
     await host.endTask(await host.startTask(asOneOff(spec, false)));
-    t.same(owners(), [owner]);
+    t.strictSame(owners(), [owner]);
   }
 });

@@ -68,9 +68,9 @@ t.test("a project that 0.3.0 has deployed has no changes", async t => {
   // The host needs the image of state.db, which only a first deployment packs.
   await host.specsOf(directory);
   host.deployed = specs;
-  t.same(await host.specsOf(directory), specs);
+  t.strictSame(await host.specsOf(directory), specs);
   for (const spec of specs) await host.startTask(spec);
-  t.same(await host.specsOf(directory), specs, "also with the answers of its volumes");
+  t.strictSame(await host.specsOf(directory), specs, "also with the answers of its volumes");
 });
 
 t.test(
@@ -100,7 +100,7 @@ t.test("a volume loses only tracked files, and gets no database", async t => {
   writeFileSync(at("/app/log"), "c");
   const { seen } = await up(checkout([".:/app"], { code: "2", "dump.rdb": "r", "a.db-wal": "w" }));
   const { "/app/compose.yaml": _, ...rest } = seen();
-  t.same(rest, { "/app/code": "2", "/app/photo": "p", "/app/log": "c" });
+  t.strictSame(rest, { "/app/code": "2", "/app/photo": "p", "/app/log": "c" });
   t.notOk(existsSync(at("/app/old")));
 });
 
@@ -113,8 +113,8 @@ t.test("a database outside the project's code is data to bring along", async t =
   });
   track(directory, "src/main");
   const inspect = (path: string) => inspectPath(join(directory, path), directory, [], "new");
-  t.same(inspect("data"), { is: "local data", why: "it has the database app.db" });
-  t.same(inspect("src"), { is: "directory" });
+  t.strictSame(inspect("data"), { is: "local data", why: "it has the database app.db" });
+  t.strictSame(inspect("src"), { is: "directory" });
   writeFileSync(join(directory, "data/app.db-wal"), "");
   t.throws(() => inspect("data/app.db"), /not complete without .*app.db-wal/);
 });
@@ -125,9 +125,9 @@ t.test("a database that is mounted alone is sent once", async t => {
   await up(checkout(mounts, { "app.db": SQLITE }));
   const other = { "app.db": SQLITE.repeat(2) };
   for (const files of [other, {}])
-    t.same(await host.specsOf(checkout(mounts, files)), host.deployed);
+    t.strictSame(await host.specsOf(checkout(mounts, files)), host.deployed);
   host.deployed = [];
-  t.same((await up(checkout(mounts, other))).seen(), { "/app.db": SQLITE });
+  t.strictSame((await up(checkout(mounts, other))).seen(), { "/app.db": SQLITE });
 });
 
 t.test("a file that is too large to send is imported, and stays a file", async t => {
@@ -136,10 +136,14 @@ t.test("a file that is too large to send is imported, and stays a file", async t
   const server = checkout(mounts, { "app.db": SQLITE });
   const archive = await buffer(archiveOfFile(join(server, "app.db")));
   host.importArchive(volumeOfPath("shop", "./app.db"), archive);
-  t.same((await up(checkout(mounts))).seen(), { "/app.db": SQLITE }, "in a checkout without it");
+  t.strictSame(
+    (await up(checkout(mounts))).seen(),
+    { "/app.db": SQLITE },
+    "in a checkout without it",
+  );
   host.deployed = [];
   truncateSync(join(server, "app.db"), FILES_MAX_BYTES + 1);
-  t.same((await up(server)).seen(), { "/app.db": SQLITE });
+  t.strictSame((await up(server)).seen(), { "/app.db": SQLITE });
 });
 
 t.test("a file that is mounted alone later does not become a directory", async t => {
@@ -154,7 +158,7 @@ t.test("a file that is mounted alone later does not become a directory", async t
   const { seen, at } = await up(checkout([...parents, ...mounts], files));
   const expected = ["c", SQLITE, "c", ""];
   for (const top of ["", "/alone"])
-    t.same(
+    t.strictSame(
       names.map(name => seen()[`${top}/${name}`]),
       expected,
     );
@@ -166,14 +170,14 @@ t.test("a mount inside a folder that a container has created hides nothing", asy
   const { at } = await up(checkout(["./site:/site"], { "site/index": "1" }));
   writeFileSync(at("/site/var/uploads/photo"), "c");
   const { seen } = await up(checkout(["./site/var/uploads:/uploads"]));
-  t.same(seen(), { "/uploads/photo": "c" });
+  t.strictSame(seen(), { "/uploads/photo": "c" });
 });
 
 t.test("an old Engine refuses the subfolder of a volume, and keeps a layout", async t => {
   const { checkout, up } = await aHost(t, "20.10.24");
   const { at } = await up(checkout(["./data:/data", "./data/logs:/logs"]));
   writeFileSync(at("/logs/a"), "c");
-  t.same((await up(checkout(["./data:/data"]))).seen(), { "/data/logs/a": "c" });
+  t.strictSame((await up(checkout(["./data:/data"]))).seen(), { "/data/logs/a": "c" });
   writeFileSync(at("/data/uploads/photo"), "c");
   await t.rejects(up(checkout(["./data/uploads:/www:ro"])), /is a part of \.\/data.*Engine 26/);
 });
@@ -187,7 +191,7 @@ t.test("an unused volume of a subfolder comes back only if it covers no write", 
   writeFileSync(join(outer, "logs/copied"), "from docker compose");
   for (const path of ["logs/copied", "logs"]) utimesSync(join(outer, path), 1, 1);
   host.deployed = [];
-  t.same((await up(both)).seen(), {});
+  t.strictSame((await up(both)).seen(), {});
   host.deployed = [];
   writeFileSync((await up(checkout(["./data:/data"]))).at("/data/logs/a"), "c");
   await t.rejects(up(both), /is a part of \.\/data.*Engine 26/);
@@ -204,17 +208,17 @@ t.test("owners and modes arrive, and a checkout without them changes nothing", a
   const { at } = await up(laptop);
   const modes = () =>
     ["/storage", "/storage/logs", "/storage/logs/a"].map(path => statSync(at(path)).mode & 0o777);
-  t.same(modes(), [0o777, 0o777, 0o777]);
+  t.strictSame(modes(), [0o777, 0o777, 0o777]);
   if (isRoot)
-    t.same(
+    t.strictSame(
       ["/data", "/new"].map(path => statSync(at(path)).uid),
       [1000, 7],
     );
   const ci = clone();
-  t.same(await host.specsOf(ci), host.deployed);
+  t.strictSame(await host.specsOf(ci), host.deployed);
   writeFileSync(join(ci, "storage/logs/a"), "b");
   await up(ci);
-  t.same(modes(), [0o777, 0o777, 0o777]);
+  t.strictSame(modes(), [0o777, 0o777, 0o777]);
 });
 
 t.test("a checkout in which everybody may write to everything changes nothing", async t => {
@@ -225,7 +229,7 @@ t.test("a checkout in which everybody may write to everything changes nothing", 
   const ci = clone();
   for (const path of ["", "site"]) chmodSync(join(ci, path), 0o777);
   for (const path of ["my.cnf", "site/a"]) chmodSync(join(ci, path), 0o666);
-  t.same(await host.specsOf(ci), host.deployed);
+  t.strictSame(await host.specsOf(ci), host.deployed);
 });
 
 for (const engine of ["20.10.24", "28.0.0"]) {
@@ -252,7 +256,7 @@ for (const engine of ["20.10.24", "28.0.0"]) {
     await t.rejects(run({ "db/new": "2" }), /new db\/new beside the SQLite database db\/app.db/);
     if (engine === "28.0.0") await run({ new: "2" });
     else await t.rejects(run({ new: "2" }), /deploy it first/);
-    t.same(web.seen(), { ...released, "/site/db/steps/log": "run" });
+    t.strictSame(web.seen(), { ...released, "/site/db/steps/log": "run" });
   });
 }
 
@@ -263,9 +267,12 @@ t.test("a one-off task has the present files, and the service gets only its writ
   const edited = checkout(["./site:/site"], { "site/index": "edited", "site/draft/a": "a" });
   const task = await host.startTask(asOneOff((await host.specsOf(edited))[0] ?? {}, false));
   const at = (name: string): string => host.placeOf(task, `/site/${name}`);
-  t.has(Object.fromEntries(host.seenBy(task)), { "/site/index": "edited", "/site/draft/a": "a" });
+  t.hasStrict(Object.fromEntries(host.seenBy(task)), {
+    "/site/index": "edited",
+    "/site/draft/a": "a",
+  });
   appendFileSync(at("log"), " run");
-  t.has(web.seen(), { "/site/log": "web run" }, "at once");
+  t.hasStrict(web.seen(), { "/site/log": "web run" }, "at once");
   rmSync(at("old"));
   mkdirSync(at("draft/out"));
   writeFileSync(at("draft/out/b"), "run");
@@ -275,7 +282,7 @@ t.test("a one-off task has the present files, and the service gets only its writ
   writeFileSync(at("out/c"), "run");
   writeFileSync(web.at("/site/out"), "web");
   await host.endTask(task);
-  t.same(web.seen(), {
+  t.strictSame(web.seen(), {
     "/site/index": "released",
     "/site/log": "web run",
     "/site/draft/out/b": "run",
@@ -294,7 +301,7 @@ t.test("a one-off task can write a file that its checkout no longer has", async 
   const task = await host.startTask(asOneOff(spec, false));
   writeFileSync(host.placeOf(task, "/site/lock"), "run");
   await host.endTask(task);
-  t.same(web.seen(), { "/site/lock": "run" });
+  t.strictSame(web.seen(), { "/site/lock": "run" });
 });
 
 t.test("a full disk is named, and leaves the volume whole and no copy of it", async t => {
@@ -312,9 +319,9 @@ t.test("a full disk is named, and leaves the volume whole and no copy of it", as
     for (const one of [spec, asOneOff(spec, false)])
       await t.rejects(host.startTask(one), /the node's disk has no space/);
   });
-  t.same(web.seen(), { "/site/index": "released" });
-  t.same(readdirSync(join(web.at("/site"), "../swarmd-runs")), []);
-  t.same((await up(edited)).seen(), { "/site/index": "edited" });
+  t.strictSame(web.seen(), { "/site/index": "released" });
+  t.strictSame(readdirSync(join(web.at("/site"), "../swarmd-runs")), []);
+  t.strictSame((await up(edited)).seen(), { "/site/index": "edited" });
 });
 
 t.test("a conflict ends when both versions are equal, whatever their length", async t => {
@@ -346,7 +353,7 @@ t.test("the plan names what happens in a volume", async t => {
   t.strictSame(conflicts, ["conf"]);
   const unedited = new Map([["conf", file("1")]]);
   t.strictSame(fillChanges(content, { image: "i", tree: unedited, data: [] }, "v").conflicts, []);
-  t.same(lines, [
+  t.strictSame(lines, [
     "adds new",
     "replaces code",
     "saves the old version of code, which git did not track, in volume v.replaced, which grows until you remove it. If that is data, list it in x-swarmd.data",
@@ -374,9 +381,9 @@ t.test(
         ".",
       );
     await up(version("1", "js"));
-    t.same((await up(version("2", "dist"))).seen(), { "/d/js/app": "2", "/d/index": "2" });
+    t.strictSame((await up(version("2", "dist"))).seen(), { "/d/js/app": "2", "/d/index": "2" });
     const saved = filesIn(host.directoryOf(`${volumeOfPath("shop", "./dist")}.replaced`));
-    t.same(
+    t.strictSame(
       [...saved].map(([path, text]) => [path.replace(/^[^/]+/, "TIME"), text]),
       [["TIME/js/app", "1"]],
     );
@@ -388,7 +395,7 @@ t.test("a later mount of a subfolder does not bring the old files back", async t
   const files = (text: string): Files => ({ "site/index": text, "site/css/all": text });
   await up(checkout(["./site:/s"], files("1")));
   const { seen } = await up(checkout(["./site:/s", "./site/css:/t:ro"], files("2")));
-  t.same(seen(), { "/s/index": "2", "/s/css/all": "2", "/t/all": "2" });
+  t.strictSame(seen(), { "/s/index": "2", "/s/css/all": "2", "/t/all": "2" });
 });
 
 t.test("the files of the Finder and of Windows change nothing", async t => {
@@ -396,5 +403,9 @@ t.test("the files of the Finder and of Windows change nothing", async t => {
   const specs = (files: Files) =>
     host.specsOf(checkout(["./init:/i:ro", "./uploads:/u"], { "init/1.sql": "", ...files }));
   for (const name of [".DS_Store", "._1.sql", "Thumbs.db", "desktop.ini", "1.sql:Zone.Identifier"])
-    t.same(await specs({ [`init/${name}`]: "x", [`uploads/${name}`]: "x" }), await specs({}), name);
+    t.strictSame(
+      await specs({ [`init/${name}`]: "x", [`uploads/${name}`]: "x" }),
+      await specs({}),
+      name,
+    );
 });

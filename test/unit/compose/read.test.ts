@@ -15,13 +15,13 @@ t.test("the files that were read are listed", async t => {
     ".env": "TAG=1",
   });
   const told: string[] = [];
-  t.has(await readIn(directory, { told }), {
+  t.matchStrict(await readIn(directory, { told }), {
     name: "shop",
     directory,
     files: exactly(["compose.yaml", "compose.override.yaml", "base/b.yaml"]),
     envFiles: exactly([".env"]),
   });
-  t.same(told, ["Using compose.yaml, and ignoring docker-compose.yml"]);
+  t.strictSame(told, ["Using compose.yaml, and ignoring docker-compose.yml"]);
 });
 
 t.test("files are read as people save them", async t => {
@@ -37,7 +37,7 @@ t.test("files are read as people save them", async t => {
       ".env": save("TAG=é\n"),
     });
     const { file } = await readIn(directory);
-    t.has(file.services["app"], { image: "app:é", environment: { A: "1\n2", TAG: "é" } });
+    t.hasStrict(file.services["app"], { image: "app:é", environment: { A: "1\n2", TAG: "é" } });
   }
 });
 
@@ -52,8 +52,8 @@ t.test("named services bring their profiles and dependencies, and nothing else",
       console: {image: a, profiles: [tools], links: [db], network_mode: "service:vpn"}`,
   });
   const { selected, unselected } = await readIn(directory, { services: ["console"] });
-  t.same([...selected], ["console", "db", "vpn"]);
-  t.same(Object.keys(unselected), ["debug"]);
+  t.strictSame([...selected], ["console", "db", "vpn"]);
+  t.strictSame(Object.keys(unselected), ["debug"]);
   await t.rejects(readIn(directory, { services: ["wep"] }), { message: /no such service: "wep"/ });
 });
 

@@ -102,22 +102,22 @@ t.test("identical builds are one image, also for a service that only names it", 
       tags: ["shop/app", "shop-worker"],
     },
   });
-  t.has(admin, {
+  t.matchStrict(admin, {
     platform: "linux/amd64",
     build: { flags: exactly(["--build-context", "base=docker-image://shop/app"]) },
   });
   t.strictSame(pulled, { name: "other", services: ["shop_pulled"], pull: "always" });
-  t.has(spec("cron"), {
+  t.matchStrict(spec("cron"), {
     Labels: { "com.docker.stack.image": "shop_web:swarmd-build", "swarmd.compose": "true" },
     TaskTemplate: {
       ContainerSpec: { Image: `shop_web:swarmd-build${PIN}` },
       Placement: { Platforms: exactly(PLATFORMS) },
     },
   });
-  t.same(request.Secrets, [], "a secret of a build stays on this machine");
+  t.strictSame(request.Secrets, [], "a secret of a build stays on this machine");
   const part = await translated(t, text, { ".env": "TOKEN=t" }, { services: ["worker"] });
-  t.same(part.spec("worker"), spec("worker"), "a selection changes no service");
-  t.same(part.inactive.toSorted(), ["shop_admin", "shop_cron", "shop_pulled", "shop_web"]);
+  t.strictSame(part.spec("worker"), spec("worker"), "a selection changes no service");
+  t.strictSame(part.inactive.toSorted(), ["shop_admin", "shop_cron", "shop_pulled", "shop_web"]);
 });
 
 t.test("a service means the same when it is deployed alone", async t => {
@@ -133,9 +133,9 @@ secrets: {key: {file: own}}`;
   const files = { "shared/a": "a", own: "a" };
   const whole = await translated(t, text, files);
   const { request, sources } = await translated(t, text, files, { services: ["step"] });
-  t.same(request.Services, [whole.spec("step")]);
-  t.same([request.OnOneHost, request.Secrets], [["shop_step"], []]);
-  t.same(
+  t.strictSame(request.Services, [whole.spec("step")]);
+  t.strictSame([request.OnOneHost, request.Secrets], [["shop_step"], []]);
+  t.strictSame(
     [...sources.images.map(({ name }) => name), ...sources.files.map(({ shown }) => shown)],
     ["a", "./shared"],
   );
@@ -160,26 +160,26 @@ services:
       "pg/PG_VERSION": "1",
     },
   );
-  t.same(mounts("proxy"), [
+  t.strictSame(mounts("proxy"), [
     "image shop_files/site /site ro",
     "image shop_files/proxy-conf /conf ro",
     "image shop_files/none /none ro",
     "volume shop_site-uploads /site/uploads ro",
   ]);
-  t.same(mounts("app"), [
+  t.strictSame(mounts("app"), [
     "volume shop_site-uploads /uploads",
     "volume shop_app-ini /app.ini filled",
     "volume shop_dumps /dumps",
     "volume shop_logs /logs",
   ]);
-  t.same(mounts("pg"), ["volume shop_pg /pg", "volume shop_pg-wal /pg/wal"]);
-  t.same(mounts("backup"), ["volume shop_pg-wal /wal ro"]);
-  t.same(
+  t.strictSame(mounts("pg"), ["volume shop_pg /pg", "volume shop_pg-wal /pg/wal"]);
+  t.strictSame(mounts("backup"), ["volume shop_pg-wal /wal ro"]);
+  t.strictSame(
     sources.files.map(({ shown, covered }) => [shown, ...covered]),
     [["./app.ini"], ["./none"], ["./proxy.conf"], ["./site", "uploads"]],
   );
-  t.has(localData, exactly([{ shown: "./pg", why: "it has a database" }]));
-  t.has(
+  t.matchStrict(localData, exactly([{ shown: "./pg", why: "it has a database" }]));
+  t.matchStrict(
     notes.paths.find(({ shown }) => shown === "./none"),
     { is: "missing", services: exactly(["proxy"]) },
   );
@@ -190,7 +190,12 @@ services:
 t.test("the names of volumes never change, wherever the project lies", async t => {
   const text = `services: {db: {image: db, volumes: ["./data:/a", "~/data:/b", "data:/c"]}}\nvolumes: {data: {}}`;
   const { volumes } = await translated(t, text, {}, { environment: { HOME: "/home/a" } });
-  t.same(volumes, ["shop_data", "shop_data-88200a", "shop_data-d13c7a", "shop_db-var-db-dc940a-1"]);
+  t.strictSame(volumes, [
+    "shop_data",
+    "shop_data-88200a",
+    "shop_data-d13c7a",
+    "shop_db-var-db-dc940a-1",
+  ]);
 });
 
 t.test(
@@ -203,12 +208,12 @@ t.test(
       proxy: {image: a, volumes: ["./conf:/conf:ro"]}`,
       { conf: "a", "node_modules/a": "a" },
     );
-    t.same(mounts("app"), [
+    t.strictSame(mounts("app"), [
       "volume shop_root /app filled",
       "volume shop_app-app-node-modules-1 /app/node_modules",
     ]);
-    t.same(mounts("proxy"), ["image shop_files/conf /conf ro"]);
-    t.has(sources.files[0], { shown: "./", covered: exactly(["node_modules"]) });
+    t.strictSame(mounts("proxy"), ["image shop_files/conf /conf ro"]);
+    t.matchStrict(sources.files[0], { shown: "./", covered: exactly(["node_modules"]) });
   },
 );
 
@@ -223,15 +228,18 @@ t.test("anonymous volumes, those of images, and borrowed ones have names", async
       shared: {image: a, volumes: ["nfs:/a"]}
 volumes: {old: {external: true}, unused: {external: true}, nfs: {driver_opts: {type: nfs}}}`,
   );
-  t.same(mounts("db"), ["volume old /old", "volume shop_db-var-db-1 /var/db"]);
-  t.same(mounts("many"), ["volume shop_many-var-db-{{.Task.Slot}} /var/db"]);
-  t.same(mounts("memory"), []);
-  t.same(mounts("backup").toSorted(), ["volume old /old ro", "volume shop_db-var-db-1 /var/db ro"]);
-  t.same(
+  t.strictSame(mounts("db"), ["volume old /old", "volume shop_db-var-db-1 /var/db"]);
+  t.strictSame(mounts("many"), ["volume shop_many-var-db-{{.Task.Slot}} /var/db"]);
+  t.strictSame(mounts("memory"), []);
+  t.strictSame(mounts("backup").toSorted(), [
+    "volume old /old ro",
+    "volume shop_db-var-db-1 /var/db ro",
+  ]);
+  t.strictSame(
     ["db", "backup", "shared"].map(name => spec(name).Labels?.["swarmd.data"]),
     ["keep", "disposable", undefined],
   );
-  t.same(request.ExternalVolumes, ["old"]);
+  t.strictSame(request.ExternalVolumes, ["old"]);
   t.notOk(volumes.includes("old"));
 });
 
@@ -243,14 +251,14 @@ secrets: {key: {file: key}, empty: {file: empty}, token: {environment: TOKEN}, u
 configs: {all: {file: ./all}}`,
     { key: "k", empty: "", "all/a": "a", ".env": "TOKEN=t" },
   );
-  t.same(
+  t.strictSame(
     request.Secrets?.map(({ Name, Data = "" }) => [Name, atob(Data)]),
     [
       ["shop_key", "k"],
       ["shop_token", "t"],
     ],
   );
-  t.same(mounts("app"), [
+  t.strictSame(mounts("app"), [
     "image shop_files/empty /run/secrets/empty ro",
     "image shop_files/all /etc/all ro",
   ]);
@@ -291,18 +299,23 @@ t.test("services that mean this host stay on one", async t => {
       caller: {image: a, extra_hosts: ["host:host-gateway"]}
       agent: {image: a, deploy: {mode: global}, volumes: ["/srv/agent:/a"]}`;
   const { request, container, spec } = await translated(t, services);
-  t.same(request.OnOneHost?.toSorted(), ["shop_caller", "shop_host", "shop_main", "shop_media"]);
-  t.same(request.HostPaths, ["/srv/media", "/srv/side"]);
+  t.strictSame(request.OnOneHost?.toSorted(), [
+    "shop_caller",
+    "shop_host",
+    "shop_main",
+    "shop_media",
+  ]);
+  t.strictSame(request.HostPaths, ["/srv/media", "/srv/side"]);
   const creates = (name: string): unknown =>
     container(name).Mounts?.[0]?.BindOptions?.CreateMountpoint;
-  t.same(["clock", "agent", "media"].map(creates), [true, true, undefined]);
-  t.same(spec("host").TaskTemplate?.Networks, [{ Target: "host" }]);
-  t.same(spec("host").EndpointSpec, {});
+  t.strictSame(["clock", "agent", "media"].map(creates), [true, true, undefined]);
+  t.strictSame(spec("host").TaskTemplate?.Networks, [{ Target: "host" }]);
+  t.strictSame(spec("host").EndpointSpec, {});
   const watched = await translated(
     t,
     `${services}\n      logs: {image: a, volumes: ["/var/run/docker.sock:/s"]}`,
   );
-  t.same(
+  t.strictSame(
     watched.request.OnOneHost?.map(name => name.slice(5)),
     ["caller", "clock", "host", "logs", "main", "media"],
   );
@@ -343,18 +356,21 @@ networks: {default: {driver: bridge, internal: true}, proxy: {external: true}, l
   );
   const inner = serviceNames.get("my.db")?.replace("shop_", "") ?? "";
   t.match(inner, /^my-db-[0-9a-f]{6}$/);
-  t.same(spec("my.db").TaskTemplate?.Networks?.[0]?.Aliases, [
+  t.strictSame(spec("my.db").TaskTemplate?.Networks?.[0]?.Aliases, [
     "my.db",
     "pg",
     "primary",
     "database",
     inner,
   ]);
-  t.same(spec("cache").TaskTemplate?.Networks?.[0]?.Aliases, ["shop-cache-1", "cache"]);
+  t.strictSame(spec("cache").TaskTemplate?.Networks?.[0]?.Aliases, ["shop-cache-1", "cache"]);
   t.equal(spec("exporter").Labels?.["swarmd.with"], inner);
   t.equal(spec("app").Labels?.["swarmd.after"], inner);
-  t.has(request.Networks, exactly([{ Name: "shop_default", Driver: "overlay", Internal: true }]));
-  t.same(externalNetworks, ["proxy"]);
+  t.matchStrict(
+    request.Networks,
+    exactly([{ Name: "shop_default", Driver: "overlay", Internal: true }]),
+  );
+  t.strictSame(externalNetworks, ["proxy"]);
 });
 
 t.test("restarts, steps and health", async t => {
@@ -373,10 +389,10 @@ t.test("restarts, steps and health", async t => {
   const conditions = ["app", "db", "migrate", "once"].map(
     name => spec(name).TaskTemplate?.RestartPolicy?.Condition,
   );
-  t.same(conditions, ["on-failure", "any", "none", "none"]);
-  t.same(spec("migrate").Mode, { ReplicatedJob: {} });
-  t.same(container("db").Healthcheck, {});
-  t.same(container("app").Command, [""]);
+  t.strictSame(conditions, ["on-failure", "any", "none", "none"]);
+  t.strictSame(spec("migrate").Mode, { ReplicatedJob: {} });
+  t.strictSame(container("db").Healthcheck, {});
+  t.strictSame(container("app").Command, [""]);
 });
 
 t.test("the label of a host name gets the only port", async t => {
@@ -387,7 +403,7 @@ t.test("the label of a host name gets the only port", async t => {
       two: {image: a, expose: [80, 443], labels: [swarmd.host=d.test]}`,
   );
   t.equal(spec("web").Labels?.["swarmd.host"], "a.test:3000, b.test:3000/api,c.test:81/x");
-  t.same(Object.keys(container("web").Labels ?? {}), ["own", "com.docker.stack.namespace"]);
+  t.strictSame(Object.keys(container("web").Labels ?? {}), ["own", "com.docker.stack.namespace"]);
   t.equal(spec("two").Labels?.["swarmd.host"], "d.test");
 });
 
@@ -399,7 +415,7 @@ t.test("a check of a process does not make a scheduler run twice", async t => {
       fpm: {build: ., healthcheck: {test: [CMD, pgrep, fpm]}}
       api: {build: ., healthcheck: {test: node check.js}, depends_on: [fpm]}`,
   );
-  t.same(
+  t.strictSame(
     ["beat", "fpm", "api"].map(name => spec(name).UpdateConfig?.Order),
     ["stop-first", "start-first", "start-first"],
   );
@@ -420,10 +436,10 @@ volumes: {uploads: {}, pg: {}}`,
   const starting = ["web", "worker", "db", "pg", "told"].filter(
     name => spec(name).UpdateConfig?.Order === "start-first",
   );
-  t.same(starting, ["web", "told"]);
-  t.has(request.Exposed, { shop_web: "80,90-92", shop_worker: "" });
+  t.strictSame(starting, ["web", "told"]);
+  t.hasStrict(request.Exposed, { shop_web: "80,90-92", shop_worker: "" });
   t.equal(spec("web").RollbackConfig?.Order, "start-first");
-  t.same(notes.stopping, [
+  t.strictSame(notes.stopping, [
     { service: "db", why: "writes to a volume at /var/db" },
     { service: "pg", why: "writes to a volume at /a", mayStartFirst: true },
   ]);
@@ -461,7 +477,7 @@ t.test("a ready-made web server starts first, and may hide a broken program", as
       api: {image: linuxserver/nginx, expose: [80], volumes: ["sqlite:/a"]}
 volumes: {pages: {}, sqlite: {}}`,
   );
-  t.same(
+  t.strictSame(
     ["web", "api"].map(name => spec(name).UpdateConfig?.Order),
     ["start-first", "stop-first"],
   );
@@ -518,7 +534,7 @@ t.test("all that differs is named, and nothing else", async t => {
       quiet: {image: a, restart: always, expose: [80], develop: {watch: []}, volumes: ["./a:/a:z"]}
 networks: {default: {driver_opts: {com.docker.network.bridge.name: br0}}}`,
   );
-  t.same(notes.differences, [
+  t.strictSame(notes.differences, [
     "service app: ignoring build.platforms, cpuset, security_opt seccomp:a.json, userns_mode",
     "service app: publishes port 8000, the first of 8000-8003",
     "service app: joins the project's default network instead of the host's bridge",
@@ -557,7 +573,7 @@ services: {web: {image: a, labels: {swarmd.host: a.test, swarmd.host.users: staf
 secrets: {staff: {file: staff}, unused: {file: staff}}`,
       { staff: "ann:secret\n" },
     );
-    t.same(
+    t.strictSame(
       request.Secrets?.map(({ Name }) => Name),
       ["shop_staff"],
     );

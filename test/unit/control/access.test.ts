@@ -65,8 +65,8 @@ t.test("a project has the objects with its name and those that begin with it", a
     const list = await one.client.call("service.list", { filters, status: false }, never);
     return list.map(({ service }) => service.spec.Name).sort();
   };
-  t.same(await names(as(rig, "view shop")), ["shop", "shop_web"]);
-  t.same(await names(as(rig, "view shop", "view blog")), ["blog_web", "shop", "shop_web"]);
+  t.strictSame(await names(as(rig, "view shop")), ["shop", "shop_web"]);
+  t.strictSame(await names(as(rig, "view shop", "view blog")), ["blog_web", "shop", "shop_web"]);
   t.equal(((await names(as(rig, "view"))) as unknown[]).length, 5, "without a project: all");
   const colleague = as(rig, "deploy shop");
   t.equal(
@@ -91,7 +91,7 @@ t.test("operate takes another version of the image, scales, restarts and rolls b
   await create(rig, spec);
   const ci = as(rig, "operate shop");
   const shown = await service(ci, "shop_web");
-  t.same(shown.TaskTemplate?.ContainerSpec?.Env, ["KEY=(hidden)", "A=(hidden)"]);
+  t.strictSame(shown.TaskTemplate?.ContainerSpec?.Env, ["KEY=(hidden)", "A=(hidden)"]);
   const withImage = (Image: string, more = {}): ServiceSpec => ({
     ...shown,
     Labels: { ...shown.Labels, "com.docker.stack.image": Image },
@@ -101,7 +101,7 @@ t.test("operate takes another version of the image, scales, restarts and rolls b
   const Mode = { Replicated: { Replicas: 5 } };
   await update(ci, "shop_web", { ...next, Mode });
   const stored = await service(rig, "shop_web");
-  t.same(
+  t.strictSame(
     stored.TaskTemplate?.ContainerSpec?.Env,
     ["KEY=secret", "A=1"],
     "an update keeps the values that the client may not see",
@@ -112,7 +112,7 @@ t.test("operate takes another version of the image, scales, restarts and rolls b
 
   await update(as(rig, "deploy shop"), "shop_web", shown);
   const kept = (await service(rig, "shop_web")).TaskTemplate?.ContainerSpec?.Env;
-  t.same(kept, ["KEY=secret", "A=1"], "somebody with a new role sends what she read before");
+  t.strictSame(kept, ["KEY=secret", "A=1"], "somebody with a new role sends what she read before");
 
   const needs = /^403 .* needs the role deploy for shop_web: an admin can grant it/;
   const others: readonly ServiceSpec[] = [
@@ -144,7 +144,7 @@ t.test("services with power over their hosts belong to admins", async t => {
   const power =
     /^403 service shop_\w+ (has|would get) host privileges \(.+\): only a cluster admin/;
   const shown = await service(colleague, "shop_agent");
-  t.same(shown.TaskTemplate?.ContainerSpec?.Env, ["KEY=(hidden)"]);
+  t.strictSame(shown.TaskTemplate?.ContainerSpec?.Env, ["KEY=(hidden)"]);
   await update(colleague, "shop_agent", { ...shown, Mode: { Replicated: { Replicas: 3 } } });
   t.match(await service(rig, "shop_agent"), { ...withMount("shop_agent", "/srv") });
   const command = { ...shown.TaskTemplate?.ContainerSpec, Args: ["sh"] };
@@ -237,9 +237,13 @@ t.test("a service cannot name what belongs to another project", async t => {
   t.match(await ask(colleague, "network.remove", { ref: "edge" }), /^403 .* needs the role deploy/);
   t.match(await ask(colleague, "network.remove", { ref: "backend" }), /^404/);
   const list = await colleague.client.call("network.list", {}, never);
-  t.same(list.map(({ network }) => network.spec.Name).sort(), ["edge", "ingress", "shop_default"]);
+  t.strictSame(list.map(({ network }) => network.spec.Name).sort(), [
+    "edge",
+    "ingress",
+    "shop_default",
+  ]);
   const edge = await colleague.client.call("network.get", { ref: "edge" }, never);
-  t.same(edge.services, []);
+  t.strictSame(edge.services, []);
 });
 
 t.test("the files of a service with power are not mounted elsewhere", async t => {
@@ -357,8 +361,8 @@ t.test("projects that share a name read the log of their own paths", async t => 
     const args = { name: "example.com", afterMs: 0, count };
     return (await one.client.call("edge.requests", args, never)).map(({ path }) => path);
   };
-  t.same(await paths(as(rig, "view shop"), 2), ["/shop", "/shop/cart"]);
-  t.same(await paths(as(rig, "view blog"), 9), ["/", "/shopping", "/news"]);
+  t.strictSame(await paths(as(rig, "view shop"), 2), ["/shop", "/shop/cart"]);
+  t.strictSame(await paths(as(rig, "view blog"), 9), ["/", "/shopping", "/news"]);
   t.equal((await paths(rig, 9)).length, requests.length);
 });
 
@@ -556,5 +560,5 @@ t.test("networks, secrets and configs belong to projects, too", async t => {
   }
   const data = async (one: ControlRig): Promise<unknown> =>
     (await one.client.call("config.get", { ref: "shop_a" }, never)).spec.Data;
-  t.same([await data(ci), await data(colleague)], ["", "YQ=="]);
+  t.strictSame([await data(ci), await data(colleague)], ["", "YQ=="]);
 });

@@ -47,7 +47,7 @@ t.test(
     }
     const filter = { sinceMs: 5, person: "ann", project: "" };
     const { requests, until, silent } = await rig.client.call("access.log", filter, never);
-    t.same(
+    t.strictSame(
       requests.map(({ host, time }) => `${time} ${host}`),
       [`1 ${SELF_ID}`, "2 m2", `3 ${SELF_ID}`],
     );
@@ -59,6 +59,6 @@ t.test(
         { host: "m4", problem: "the node has no session" },
       ]),
     );
-    t.same(asked[0], { kind: "requests", ...filter });
+    t.strictSame(asked[0], { kind: "requests", ...filter });
   },
 );

@@ -32,9 +32,9 @@ t.test("a service knows who set its present spec", async t => {
     store.put(...updateServiceChanges(web(), next, { view, nowMs: NOW, ...by }));
   };
   store.put(...createServiceChanges("s1", specOf("app:1"), { view, nowMs: NOW, by: "ann" }));
-  t.same(authorOf(web()), { specVersion: 1, by: "ann", atMs: NOW });
+  t.strictSame(authorOf(web()), { specVersion: 1, by: "ann", atMs: NOW });
   change("app:2", { by: "bob" });
-  t.same(authorOf(web()), { specVersion: 2, by: "bob", atMs: NOW });
+  t.strictSame(authorOf(web()), { specVersion: 2, by: "bob", atMs: NOW });
   change("app:3", {});
   t.equal(web().author?.by, "bob", "a leader of an earlier release keeps the field as it is");
   t.equal(authorOf(web()), null, "which says nothing about the new spec");
@@ -71,8 +71,8 @@ t.test("events of the cluster say who requested a change", async t => {
   const row = { id: "c1", spec: { Name: "motd", Data: "" } };
   await store.submit([{ op: "create", table: "configs", row }], never);
   await store.submit([{ op: "delete", table: "configs", id: "c1" }], never, "ann");
-  t.same(told, ["config create c1 (name=motd)", "config remove c1 (name=motd, by=ann)"]);
-  t.same(
+  t.strictSame(told, ["config create c1 (name=motd)", "config remove c1 (name=motd, by=ann)"]);
+  t.strictSame(
     log.recent().map(({ attributes }) => attributes),
     [{ name: "motd" }, { name: "motd", by: "ann" }],
   );

@@ -113,7 +113,7 @@ t.test("a write goes to the leader", async t => {
     await outcome(rig.clock, rig.client.call("service.create", CREATE, never)),
     `{"id":"${ID}"}`,
   );
-  t.same(rig.sent, ["service.create"]);
+  t.strictSame(rig.sent, ["service.create"]);
   rig.raft.leaderId = 1;
   await rig.client.call("service.create", CREATE, never);
   t.equal(rig.sent.length, 1, "the leader itself forwards nothing");
@@ -123,9 +123,9 @@ t.test("a write goes to the leader", async t => {
 t.test("this manager answers reads after a barrier", async t => {
   const rig = follower("internal");
   const services = await rig.client.call("service.list", { filters: {}, status: false }, never);
-  t.same(services, []);
+  t.strictSame(services, []);
   t.equal(rig.raft.barriers, 1);
-  t.same(rig.sent, []);
+  t.strictSame(rig.sent, []);
 });
 
 t.test("failed attempts are repeated or reported", async t => {
@@ -307,7 +307,10 @@ t.test("the leader executes no local operations for others", async t => {
   const context = { signal: never } as Parameters<typeof handlers.call>[1];
   const call = (op: string, args: unknown) =>
     handlers.call({ op, argsJson: JSON.stringify(args), caller: "2", key: "" }, context);
-  t.same(await call("service.create", CREATE), { resultJson: `{"id":"${ID}"}`, warnings: [] });
+  t.strictSame(await call("service.create", CREATE), {
+    resultJson: `{"id":"${ID}"}`,
+    warnings: [],
+  });
   for (const op of ["problems.local", "toString", "nosuch"]) {
     await t.rejects(call(op, {}), { code: "unimplemented" }, op);
   }
@@ -345,8 +348,8 @@ t.test("log lines arrive unchanged", async t => {
   for await (const message of new RpcLeaderTransport(clients).logs(LEADER, request, user)) {
     got.push(message);
   }
-  t.same(got, [line, line]);
-  t.same(asked, [request]);
+  t.strictSame(got, [line, line]);
+  t.strictSame(asked, [request]);
   const follower = controlRig();
   t.throws(() => follower.service.logs(request, user), { code: "not_leader" });
 });
@@ -372,7 +375,7 @@ t.test("events report the changes of users, not those of planners", async t => {
   await rig.client.call("service.remove", { ref: "web" }, never);
   rig.store.put({ op: "delete", table: "services", id: ID });
   const by = `by=a user of ${SELF_ID}'s socket`;
-  t.same(heard(), [
+  t.strictSame(heard(), [
     `service create web ${by}`,
     `service update web ${by} image.new=app:2 image.old=app:1`,
     "service update web updatestate.new=updating",
@@ -400,7 +403,7 @@ t.test("a demoted manager becomes a worker in the events when it has left the Ra
   patch({ spec: { ...manager, Availability: "drain" }, description: null });
   patch({ spec: { ...manager, Availability: "drain", Labels: { a: "b" } } });
   rig.store.put({ op: "delete", table: "members", id: "8" });
-  t.same(heard(), [
+  t.strictSame(heard(), [
     "node update n7",
     "node update n7 role.new=worker role.old=manager",
     "node update n7 role.new=manager role.old=worker",
@@ -500,7 +503,7 @@ t.test("logs wait for a leader that is not ready for them", async t => {
       return "read";
     };
     t.equal(await outcome(clock, read()), '"read"');
-    t.same(
+    t.strictSame(
       asked.splice(0),
       [options, options, options],
       "each try asks for the same number of old lines",

@@ -28,7 +28,7 @@ t.test("a service cannot publish a port that the cluster uses", async t => {
   t.match(await tries(12377), /connections between its nodes/);
   t.match(await tries(9323, { PublishMode: "host" }), /its metrics/);
   t.match(await tries(4789, UDP), /overlay networks/);
-  t.same(
+  t.strictSame(
     [await tries(2377, UDP), await tries(4789)],
     ["done", "done"],
     "the other protocol is free",

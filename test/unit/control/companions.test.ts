@@ -39,7 +39,7 @@ t.test("a companion has as many tasks as its main service", async t => {
   const rig = await rigWithApp();
   const id = await create(rig, companion());
   const stored = () => rig.store.view.table("services").get(id)?.spec;
-  t.same(stored()?.Mode, { Replicated: { Replicas: 3 } });
+  t.strictSame(stored()?.Mode, { Replicated: { Replicas: 3 } });
   await update(rig, "log", companion(replicas(3)));
   const text =
     /^400 .*service log has one task for each task of service app: scale service app instead$/;
@@ -47,7 +47,7 @@ t.test("a companion has as many tasks as its main service", async t => {
   t.match(await refused(update(rig, "log", companion({ Mode: { Global: {} } }))), text);
   await create(rig, aSpec("agent", { Mode: { Global: {} } }));
   const other = await create(rig, aSpec("tail", { Labels: { "swarmd.with": "agent" } }));
-  t.same(rig.store.view.table("services").get(other)?.spec.Mode, { Global: {} });
+  t.strictSame(rig.store.view.table("services").get(other)?.spec.Mode, { Global: {} });
 });
 
 t.test("a companion cannot set what it shares with its main service", async t => {
@@ -111,7 +111,7 @@ t.test("the services of a stack come and go in any order", async t => {
   t.equal(rig.store.view.companionsOf("shop_app")[0]?.id, id);
   await rig.client.call("service.remove", { ref: "shop_app" }, never);
   await rig.client.call("service.remove", { ref: "shop_log" }, never);
-  t.same(rig.store.view.companionsOf("shop_app"), []);
+  t.strictSame(rig.store.view.companionsOf("shop_app"), []);
 });
 
 t.test("a rollback cannot turn a service with companions into a companion", async t => {

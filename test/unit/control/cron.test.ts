@@ -117,7 +117,7 @@ t.test("a failed run is an event and is counted", async t => {
     const schedule = endRun(state, { failed, atMs: 1 }, { complete: 3, failed: 1 });
     rig.store.put({ op: "patch", table: "services", id, fields: { schedule } });
   }
-  t.same(events(), ["service update backup run=failed"]);
+  t.strictSame(events(), ["service update backup run=failed"]);
   const metrics = exposition(stateFamilies(rig.store.view));
   for (const result of ["complete", "failed"]) {
     t.match(
@@ -187,7 +187,7 @@ t.test("labels of swarm-cronjob work if the cluster allows them", async t => {
   await create(rig, idle("bad", { ...TOOL, "swarm.cronjob.schedule": "nonsense" }));
   t.match(await refused(understand("cronjob")), /^400 .*service bad: invalid cron expression/);
   await rig.client.call("service.remove", { ref: "bad" }, never);
-  t.same(await understand("cronjob"), { note: "" });
+  t.strictSame(await understand("cronjob"), { note: "" });
   t.equal(
     serviceOf(rig, id)?.schedule,
     undefined,

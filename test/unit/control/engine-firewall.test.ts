@@ -36,6 +36,6 @@ t.test("an Engine with the nftables back end has a note", async t => {
     linesWith({ Driver: "nftables" }),
     exactly([/^note: .* on w1 uses nftables.*DOCKER-USER/]),
   );
-  t.same(linesWith({ Driver: "iptables" }), []);
-  t.same(linesWith(null), []);
+  t.strictSame(linesWith({ Driver: "iptables" }), []);
+  t.strictSame(linesWith(null), []);
 });

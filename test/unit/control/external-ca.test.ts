@@ -49,7 +49,7 @@ t.test("an external CA signs for the requested node and role", async t => {
     const asked = await request(ca, role);
     const certPem = await external.signNode(asked, ca.root.certPem, at, signal);
     const cert = new X509Certificate(certPem);
-    t.same(nodeNameOfCertificate(cert), asked.name);
+    t.strictSame(nodeNameOfCertificate(cert), asked.name);
     t.ok(
       cert.verify(new X509Certificate(ca.root.certPem).publicKey),
       "the certificate is signed by the cluster's root",
@@ -245,9 +245,9 @@ t.test("each root certificate has its own URLs", async t => {
     },
     { Protocol: "cfssl", URL: "https://c", CACert: next.certPem },
   ];
-  t.same(externalCaUrls(list, present.certPem, present.certPem), ["https://a", "https://b"]);
-  t.same(externalCaUrls(list, next.certPem, present.certPem), ["https://c"]);
-  t.same(externalCaUrls(undefined, next.certPem, present.certPem), []);
+  t.strictSame(externalCaUrls(list, present.certPem, present.certPem), ["https://a", "https://b"]);
+  t.strictSame(externalCaUrls(list, next.certPem, present.certPem), ["https://c"]);
+  t.strictSame(externalCaUrls(undefined, next.certPem, present.certPem), []);
   t.equal(normalizePem("bogus"), "");
   t.equal(normalizePem(present.certPem), present.certPem);
   const answer = '{"success":true,"result":{"certificate":"x"}}';

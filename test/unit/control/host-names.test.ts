@@ -40,7 +40,7 @@ t.test("host names need the edge, and belong to one service", async t => {
   await create(rig, named("blog", "example.com"));
   await update(rig, "blog", named("blog", "example.com,blog.example.com"));
   const view: EdgeView = await rig.client.call("edge.get", {}, never);
-  t.same(
+  t.strictSame(
     view.sites.map(({ host, path, service }) => `${host}${path} ${service}`),
     [
       ...["blog.example.com blog", "example.com blog"],
@@ -148,7 +148,7 @@ t.test("certificates that browsers do not trust are replaced with their authorit
   await rig.client.call("edge.off", {}, never);
   await rig.client.call("edge.on", { authority: real }, never);
   const soon = [...rig.store.view.table("certificates").all()].filter(row => row.orderAtMs < 9e15);
-  t.same(soon.map(({ id }) => id).sort(), ["of-0.2", "staging"]);
+  t.strictSame(soon.map(({ id }) => id).sort(), ["of-0.2", "staging"]);
 });
 
 t.test("the account is registered while the user waits", async t => {

@@ -24,7 +24,9 @@ function advice(...keys: readonly Partial<AccessEntry>[]): readonly string[] {
 }
 
 t.test("the advice for a key has its role, project and address", async t => {
-  t.same(advice({ role: "admin", project: "" }), ["swarmd access add ci --role admin > ~/ci.tar"]);
+  t.strictSame(advice({ role: "admin", project: "" }), [
+    "swarmd access add ci --role admin > ~/ci.tar",
+  ]);
   for (const address of ["swarm.example.com:2376", "[2001:db8::1]:443"]) {
     const script = `HOME=$PWD; swarmd() { echo "$@"; }; ${advice({ address })}; cat ci.tar`;
     const words = execFileSync("bash", ["-O", "failglob", "-c", script], { cwd: t.testdir() });
@@ -33,8 +35,8 @@ t.test("the advice for a key has its role, project and address", async t => {
 });
 
 t.test("only a key that keeps the right ends the warning", async t => {
-  t.same(advice({}, {}), []);
-  t.same(advice({ role: "view" }, {}), []);
-  t.same(advice({}, { role: "view" }), advice({}));
-  t.same(advice({}, { project: "blog" }), advice({}));
+  t.strictSame(advice({}, {}), []);
+  t.strictSame(advice({ role: "view" }, {}), []);
+  t.strictSame(advice({}, { role: "view" }), advice({}));
+  t.strictSame(advice({}, { project: "blog" }), advice({}));
 });

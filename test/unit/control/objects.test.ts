@@ -150,16 +150,20 @@ t.test("the settings of the cluster and its tokens can be changed", async t => {
     return [cluster?.rootRotationInProgress, cluster?.nextRoot?.certPem];
   };
   t.equal(await change({ CAConfig: { ForceRotate: 1 } }), "done");
-  t.same(rotation(), [true, "next"]);
+  t.strictSame(rotation(), [true, "next"]);
   t.match(await swarm(), { rootRotationInProgress: true, nextRootCertPem: "next" });
   t.notOk("nextRoot" in (await swarm()), "the answer does not contain the next root's key");
   const [{ id = "" } = {}] = [...rig.store.view.table("cluster").all()];
   const fields = { nextRoot: null, rootRotationInProgress: false };
   rig.store.put({ op: "patch", table: "cluster", id, fields });
   t.equal(await change({ Labels: {} }), "done");
-  t.same(rotation(), [false, undefined], "a client that does not mention the rotation starts none");
+  t.strictSame(
+    rotation(),
+    [false, undefined],
+    "a client that does not mention the rotation starts none",
+  );
   t.equal(await change((await swarm()).spec), "done");
-  t.same(rotation(), [false, undefined]);
+  t.strictSame(rotation(), [false, undefined]);
   t.match(
     await change({ CAConfig: { SigningCAKey: "key" } }),
     /400 .*if a signing CA key is provided, the signing CA cert must also be provided/,
@@ -173,9 +177,9 @@ t.test("the settings of the cluster and its tokens can be changed", async t => {
     "done",
     "a certificate without a key is ignored",
   );
-  t.same(rotation(), [false, undefined]);
+  t.strictSame(rotation(), [false, undefined]);
   t.equal(await change({ CAConfig: { SigningCACert: pem("own"), SigningCAKey: "key2" } }), "done");
-  t.same(rotation(), [true, "next"]);
+  t.strictSame(rotation(), [true, "next"]);
   t.equal((await swarm()).spec.CAConfig.SigningCAKey, undefined);
   t.equal(
     (await swarm()).spec.CAConfig.SigningCACert,
@@ -272,7 +276,7 @@ t.test("secrets and configs can be created, updated and removed", async t => {
     const id = anId();
     const spec = { Name: "one", Data: "aHVudGVyMg==" };
     await rig.client.call(`${noun}.create`, { id, spec }, never);
-    t.same(
+    t.strictSame(
       await rig.client.call(`${noun}.create`, { id, spec }, never),
       { id },
       "a repeated request returns the object of the first one",
@@ -302,7 +306,7 @@ t.test("secrets and configs can be created, updated and removed", async t => {
       never,
     );
     const list = await rig.client.call(`${noun}.list`, { filters: { label: ["a=b"] } }, never);
-    t.same(
+    t.strictSame(
       list.map(row => row.spec.Name),
       ["one"],
     );
@@ -352,21 +356,21 @@ t.test("each network gets its own subnet and id", async t => {
     return [network.vni, ...network.subnets.flatMap(({ subnet, gateway }) => [subnet, gateway])];
   };
   const ipam = (...configs: object[]) => ({ IPAM: { Config: configs } });
-  t.same(await make({ Name: "ingress", Ingress: true }), [4096, "10.0.0.0/24", "10.0.0.1"]);
-  t.same(await make({ Name: "a" }), [4097, "10.0.1.0/24", "10.0.1.1"]);
-  t.same(
+  t.strictSame(await make({ Name: "ingress", Ingress: true }), [4096, "10.0.0.0/24", "10.0.0.1"]);
+  t.strictSame(await make({ Name: "a" }), [4097, "10.0.1.0/24", "10.0.1.1"]);
+  t.strictSame(
     await make({ Name: "b", ...ipam({ Subnet: "10.0.2.7/16" }) }).catch(() => "refused"),
     "refused",
   );
   const wide = { Subnet: "10.0.2.0/23", Gateway: "10.0.2.9" };
-  t.same(await make({ Name: "c", ...ipam(wide) }), [4098, "10.0.2.0/23", "10.0.2.9"]);
-  t.same(
+  t.strictSame(await make({ Name: "c", ...ipam(wide) }), [4098, "10.0.2.0/23", "10.0.2.9"]);
+  t.strictSame(
     await make({ Name: "d" }),
     [4099, "10.0.4.0/24", "10.0.4.1"],
     "the network gets the next free subnet",
   );
   await rig.client.call("network.remove", { ref: "a" }, never);
-  t.same(
+  t.strictSame(
     await make({ Name: "f" }),
     [4100, "10.0.1.0/24", "10.0.1.1"],
     "the network gets a subnet that a removed network has freed",
@@ -394,7 +398,7 @@ t.test("a VXLAN id is used again only after all others", async t => {
   const pools = { id: "c", defaultAddrPool: ["10.0.0.0/8"], subnetSize: 24 };
   const next = (lastVni: number) =>
     planNewNetwork(rig.store.view, { ...pools, lastVni }, { Name: "n" }).vni;
-  t.same([4_100, 2 ** 24 - 2, 2 ** 24 - 1].map(next), [4_101, 2 ** 24 - 1, 4_096]);
+  t.strictSame([4_100, 2 ** 24 - 2, 2 ** 24 - 1].map(next), [4_101, 2 ** 24 - 1, 4_096]);
 });
 
 t.test("a network with IPv6 has a subnet of both families", async t => {
@@ -411,22 +415,27 @@ t.test("a network with IPv6 has a subnet of both families", async t => {
     IPAM: { Config },
   });
   const [v4, gateway4, v6 = "", gateway6] = subnets(own());
-  t.same([v4, gateway4], ["10.0.0.0/24", "10.0.0.1"]);
+  t.strictSame([v4, gateway4], ["10.0.0.0/24", "10.0.0.1"]);
   t.match(
     v6,
     /^fd[0-9a-f]{2}:[0-9a-f:]+::\/64$/,
     "the IPv6 subnet is a unique local one (RFC 4193)",
   );
   t.equal(gateway6, `${v6.replace("/64", "")}1`);
-  t.same(subnets(own({ Subnet: "fd00:1::5/64" })), [v4, gateway4, "fd00:1::/64", "fd00:1::1"]);
+  t.strictSame(subnets(own({ Subnet: "fd00:1::5/64" })), [
+    v4,
+    gateway4,
+    "fd00:1::/64",
+    "fd00:1::1",
+  ]);
   const asked = [{ Subnet: "FD00:1:0::/64", Gateway: "fd00:1::00ff" }, { Subnet: "10.9.0.0/16" }];
   const both = ["10.9.0.0/16", "10.9.0.1", "fd00:1::/64", "fd00:1::ff"];
-  t.same(
+  t.strictSame(
     subnets(own(...asked)),
     both,
     "IPv4 comes first, in whichever order the subnets were sent",
   );
-  t.same(subnets(own({ Subnet: "10.9.0.0/16" })).slice(2), [v6, gateway6]);
+  t.strictSame(subnets(own({ Subnet: "10.9.0.0/16" })).slice(2), [v6, gateway6]);
   rig.store.put({
     op: "create",
     table: "networks",

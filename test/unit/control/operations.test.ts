@@ -21,7 +21,7 @@ t.test("a new service has a row and the first version of its spec", async t => {
   const id = await create(rig, aSpec("web"));
   const service = rig.store.view.table("services").get(id);
   t.match(service, { specVersion: 1, previousSpec: null, pendingDelete: false });
-  t.same(rig.store.view.table("serviceSpecs").get(`${id}.1`)?.spec, service?.spec);
+  t.strictSame(rig.store.view.table("serviceSpecs").get(`${id}.1`)?.spec, service?.spec);
   t.equal(service?.spec.Mode?.Replicated?.Replicas, 1);
 });
 
@@ -64,9 +64,9 @@ t.test("a service without a name gets a generated one", async t => {
 t.test("a repeated creation with the same id creates one service", async t => {
   const rig = controlRig();
   const args = { id: anId(), spec: aSpec("web"), fallbackName: "", registryAuth: "" };
-  t.same(await rig.client.call("service.create", args, never), { id: args.id });
+  t.strictSame(await rig.client.call("service.create", args, never), { id: args.id });
   const submits = rig.store.submits;
-  t.same(await rig.client.call("service.create", args, never), { id: args.id });
+  t.strictSame(await rig.client.call("service.create", args, never), { id: args.id });
   t.equal(rig.store.submits, submits, "the repetition writes nothing");
   t.match(
     await refusal(rig, "service.create", { ...args, spec: aSpec("other") }),
@@ -80,7 +80,7 @@ t.test("a creation that is sent again before the first try ends succeeds", async
   const network = { Name: "net", Driver: "overlay" };
   const twice = async (create: () => Promise<{ readonly id: string }>): Promise<void> => {
     const [first, second] = await Promise.all([create(), create()]);
-    t.same(first, second);
+    t.strictSame(first, second);
   };
   const ids = [anId(), anId(), anId(), anId()] as const;
   const call = rig.client.call.bind(rig.client);
@@ -211,7 +211,7 @@ t.test("only one of two simultaneous services gets a port", async t => {
   const spec = (name: string) =>
     aSpec(name, { EndpointSpec: { Ports: [{ PublishedPort: 8080, TargetPort: 80 }] } });
   const results = await Promise.allSettled([create(rig, spec("a")), create(rig, spec("b"))]);
-  t.same(results.map(result => result.status).sort(), ["fulfilled", "rejected"]);
+  t.strictSame(results.map(result => result.status).sort(), ["fulfilled", "rejected"]);
 });
 
 t.test("networks are found by name and stored by id", async t => {
@@ -229,7 +229,7 @@ t.test("networks are found by name and stored by id", async t => {
   });
   await create(rig, spec);
   const targets = rig.store.view.serviceByName("web")?.spec.TaskTemplate?.Networks;
-  t.same(
+  t.strictSame(
     targets?.map(network => network.Target),
     [id, "host"],
   );
@@ -270,12 +270,12 @@ t.test(
     await update(rig, "web", { ...aSpec("web"), Labels: { v: "2" } });
     const two = rig.store.view.table("services").get(id);
     t.match(two, { specVersion: 2, previousSpecVersion: 1, updateStatus: null });
-    t.same(two?.previousSpec?.Labels, undefined);
+    t.strictSame(two?.previousSpec?.Labels, undefined);
     await update(rig, "web", aSpec("web"), { rollback: "previous" });
     const three = rig.store.view.table("services").get(id);
     t.equal(three?.specVersion, 3, "a version is never used twice");
-    t.same(three?.spec.Labels, undefined);
-    t.same(three?.previousSpec?.Labels, { v: "2" });
+    t.strictSame(three?.spec.Labels, undefined);
+    t.strictSame(three?.previousSpec?.Labels, { v: "2" });
     t.match(three?.updateStatus, {
       state: "rollback_started",
       message: "manually requested rollback",
@@ -402,13 +402,13 @@ t.test("a service keeps its image credentials until it gets others", async t => 
   const id = await create(rig, aSpec("web"), "c2VjcmV0");
   const auth = () =>
     rig.store.view.table("services").get(id)?.spec.TaskTemplate?.ContainerSpec?.PullOptions;
-  t.same(auth(), { RegistryAuth: "c2VjcmV0" });
+  t.strictSame(auth(), { RegistryAuth: "c2VjcmV0" });
   await update(rig, "web", aSpec("web"));
-  t.same(auth(), { RegistryAuth: "c2VjcmV0" }, "the credentials are kept");
+  t.strictSame(auth(), { RegistryAuth: "c2VjcmV0" }, "the credentials are kept");
   await update(rig, "web", aSpec("web"), { registryAuth: "bmV3" });
-  t.same(auth(), { RegistryAuth: "bmV3" });
+  t.strictSame(auth(), { RegistryAuth: "bmV3" });
   await update(rig, "web", aSpec("web"), { registryAuthFrom: "previous-spec" });
-  t.same(auth(), { RegistryAuth: "c2VjcmV0" }, "the credentials of the previous spec");
+  t.strictSame(auth(), { RegistryAuth: "c2VjcmV0" }, "the credentials of the previous spec");
 });
 
 t.test("a removed service disappears at once", async t => {
@@ -421,7 +421,7 @@ t.test("a removed service disappears at once", async t => {
     "404 service web not found".replace("web", id),
   );
   t.equal(await refusal(rig, "service.remove", { ref: "web" }), "404 service web not found");
-  t.same(await rig.client.call("service.list", { filters: {}, status: false }, never), []);
+  t.strictSame(await rig.client.call("service.list", { filters: {}, status: false }, never), []);
   const again = await create(rig, aSpec("web"));
   t.not(again, id, "the name can be used again");
   t.equal((await rig.client.call("service.get", { ref: "web" }, never)).id, again);
@@ -489,17 +489,17 @@ t.test("tasks can be filtered", async t => {
   rig.store.put(...tasks);
   const list = async (filters: Record<string, string[]>) =>
     (await rig.client.call("task.list", { filters }, never)).map(view => view.task.id);
-  t.same(await list({}), ["t1", "t2", "t3"]);
-  t.same(await list({ service: ["web"], "desired-state": ["running"] }), ["t1"]);
-  t.same(await list({ "desired-state": ["accepted"] }), ["t2"]);
-  t.same(await list({ node: [SELF_ID.slice(0, 5)] }), ["t1", "t2", "t3"]);
-  t.same(await list({ name: ["web.2"] }), ["t2"]);
-  t.same(await list({ label: ["tier=front"], id: ["t3"] }), ["t3"]);
-  t.same(await list({ label: ["tier=back"] }), []);
-  t.same(await list({ "_up-to-date": ["true"] }), ["t1", "t2", "t3"]);
-  t.same(await list({ runtime: ["plugin"] }), []);
+  t.strictSame(await list({}), ["t1", "t2", "t3"]);
+  t.strictSame(await list({ service: ["web"], "desired-state": ["running"] }), ["t1"]);
+  t.strictSame(await list({ "desired-state": ["accepted"] }), ["t2"]);
+  t.strictSame(await list({ node: [SELF_ID.slice(0, 5)] }), ["t1", "t2", "t3"]);
+  t.strictSame(await list({ name: ["web.2"] }), ["t2"]);
+  t.strictSame(await list({ label: ["tier=front"], id: ["t3"] }), ["t3"]);
+  t.strictSame(await list({ label: ["tier=back"] }), []);
+  t.strictSame(await list({ "_up-to-date": ["true"] }), ["t1", "t2", "t3"]);
+  t.strictSame(await list({ runtime: ["plugin"] }), []);
   await update(rig, "web", aSpec("web", { Labels: { tier: "back" } }));
-  t.same(
+  t.strictSame(
     await list({ "_up-to-date": ["true"] }),
     ["t1", "t2", "t3"],
     "all tasks have the present template",
@@ -508,7 +508,7 @@ t.test("tasks can be filtered", async t => {
     ...aSpec("web"),
     TaskTemplate: { ContainerSpec: { Image: "app:2" } },
   });
-  t.same(await list({ "_up-to-date": ["true"] }), []);
+  t.strictSame(await list({ "_up-to-date": ["true"] }), []);
   const cases = [
     [{ foo: ["x"] }, "400 Invalid filter 'foo'"],
     [{ "desired-state": ["bogus"] }, "500 Invalid desired-state filter: 'bogus'"],
@@ -537,8 +537,8 @@ t.test("service lists contain the numbers of tasks", async t => {
       view.status?.running,
       view.status?.desired,
     ]);
-  t.same(await list({ name: ["we"] }), [["web", 2, 5]]);
-  t.same(await list({ mode: ["global"] }), [["worker", 0, 0]]);
+  t.strictSame(await list({ name: ["we"] }), [["web", 2, 5]]);
+  t.strictSame(await list({ mode: ["global"] }), [["worker", 0, 0]]);
   const [worker] = await rig.client.call(
     "service.list",
     { filters: { mode: ["global"] }, status: false },
@@ -548,19 +548,19 @@ t.test("service lists contain the numbers of tasks", async t => {
     const fields = { serviceId: worker?.service.id ?? "", nodeId: SELF_ID, desiredState };
     rig.store.put({ op: "create", table: "tasks", row: aTask({ id: desiredState, ...fields }) });
   }
-  t.same(
+  t.strictSame(
     await list({ mode: ["global"] }),
     [["worker", 0, 1]],
     "a global service wants one task on each suitable node",
   );
   rig.store.put({ op: "delete", table: "tasks", id: "running" });
-  t.same(
+  t.strictSame(
     await list({ mode: ["global"] }),
     [["worker", 0, 1]],
     "a task that waits for its restart counts as wanted",
   );
-  t.same(await list({ mode: ["bogus"] }), []);
-  t.same(await list({ label: ["a"], id: [id.slice(0, 3)] }), [["web", 2, 5]]);
+  t.strictSame(await list({ mode: ["bogus"] }), []);
+  t.strictSame(await list({ label: ["a"], id: [id.slice(0, 3)] }), [["web", 2, 5]]);
   t.equal(
     await refusal(rig, "service.list", { filters: { foo: [] }, status: false }),
     "400 Invalid filter 'foo'",

@@ -66,7 +66,7 @@ function ran(slot: number, nodeId: string): Omit<PastTask, "id"> {
 t.test("a replica starts where it ran, not where a newer copy of its volume is", async t => {
   const cluster = new Switch().has("n3", "data").rest().has("n1", "data");
   cluster.arrives(dataSpec("db"), [ran(1, "n3")]);
-  t.same(cluster.listing(), ["n3/data in use"], "the home is known before the start");
+  t.strictSame(cluster.listing(), ["n3/data in use"], "the home is known before the start");
   t.equal(cluster.containers.size, 0);
   t.equal(cluster.starts().where("db"), "n3");
 });
@@ -77,7 +77,7 @@ t.test("replicas keep their slots and nodes, also two on one", async t => {
     ran(3, "n2"),
   ]);
   t.equal(cluster.starts().where("web"), "n2 | n2");
-  t.same(
+  t.strictSame(
     cluster
       .wanted("web")
       .map(({ slot }) => slot)

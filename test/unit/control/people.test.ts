@@ -42,8 +42,8 @@ t.test("a key gives the rights of all entries with its name", async t => {
     { role: "view", project: "" },
     { role: "deploy", project: "shop" },
   ];
-  t.same(await self("a"), { name: "ada", rights, projects: ["shop"] });
-  t.same(await self("b"), { name: "ada", rights, projects: ["shop"] });
+  t.strictSame(await self("a"), { name: "ada", rights, projects: ["shop"] });
+  t.strictSame(await self("b"), { name: "ada", rights, projects: ["shop"] });
   await t.rejects(self("c"), KNOWN, "an expired key is refused");
   await t.rejects(self("e"), KNOWN, "a key whose entry was removed is refused");
   store.put({ op: "delete", table: "access", id: "a" });
@@ -74,13 +74,13 @@ t.test("a person's request reaches only a leader that asks who it is", async t =
   const remove = (key: string | null) =>
     rig.client.as(key).call("service.remove", { ref: "web" }, never);
   await remove(null);
-  t.same(asked, [null]);
+  t.strictSame(asked, [null]);
   await remove("a");
   const options = { stdout: true, stderr: true, follow: false, tail: -1, sinceMs: 0 };
   const request = { serviceIds: ["s"], taskIds: [], options };
   for await (const _line of rig.client.as("a").logs(request, never))
     t.fail("the entry does not exist");
-  t.same(asked, [null, "a", "a"]);
+  t.strictSame(asked, [null, "a", "a"]);
 });
 
 t.test("the admin of a project is not an admin of the cluster", async t => {
@@ -122,12 +122,12 @@ t.test("a person gets a certificate for a key, and may have several", async t =>
   const publicKeyPem = newKey();
   const more = { role: "deploy", project: "shop", address: "shop.example.com" } as const;
   const second = await add("ada", { ...more, publicKeyPem });
-  t.same(second.hosts, ["tcp://shop.example.com:2376"]);
+  t.strictSame(second.hosts, ["tcp://shop.example.com:2376"]);
   t.equal(second.rights.length, 2);
   t.equal(second.rootPem, first.rootPem);
   await add("ada", { ...more, publicKeyPem });
   t.equal(store.view.table("access").size, 2, "a repeated request makes no second entry");
-  t.same(apiNames(store.view), ["10.0.0.1", "m1", "shop.example.com"]);
+  t.strictSame(apiNames(store.view), ["10.0.0.1", "m1", "shop.example.com"]);
   clock.advance(91 * 24 * HOUR_MS);
   await add("ada");
   const projects = (): string[] =>
@@ -136,12 +136,12 @@ t.test("a person gets a certificate for a key, and may have several", async t =>
       .unordered()
       .map(({ project }) => project)
       .sort();
-  t.same(projects(), ["", "shop"], "an expired entry goes with its successor, and no other");
+  t.strictSame(projects(), ["", "shop"], "an expired entry goes with its successor, and no other");
   t.ok(apiNames(store.view).includes("shop.example.com"));
   await add("ada", { project: "shop" });
-  t.same(projects(), ["", "shop", "shop"], "a lower role is not a successor");
+  t.strictSame(projects(), ["", "shop", "shop"], "a lower role is not a successor");
   await add("ada", more);
-  t.same(projects(), ["", "shop", "shop"]);
+  t.strictSame(projects(), ["", "shop", "shop"]);
   await client.call("access.remove", { name: "ada" }, never);
   await t.rejects(client.call("access.remove", { name: "ada" }, never), { code: "not_found" });
   t.not((await add("ada")).rootPem, first.rootPem, "the root goes with the last person");

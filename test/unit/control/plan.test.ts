@@ -64,7 +64,7 @@ t.test("a plan of a new service changes nothing", async t => {
   const submits = rig.store.submits;
   const digest = rig.store.digest();
   const result = await plan(rig, replicas(4));
-  t.same(counts(result), ["w1 0 2 0", "w2 0 1 0", "w3 0 1 0"]);
+  t.strictSame(counts(result), ["w1 0 2 0", "w2 0 1 0", "w3 0 1 0"]);
   t.match(result, { service: "web", waiting: exactly([]), unfinished: false });
   t.equal(rig.store.submits, submits);
   t.equal(rig.store.digest(), digest);
@@ -84,13 +84,13 @@ t.test("a drained node's tasks go elsewhere, or wait for room", async t => {
   const planned = (availability: string): Promise<TasksPlan> =>
     rig.client.call("node.plan", { ref: "w1", availability }, never);
   const full = await planned("drain");
-  t.same(counts(full), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0"]);
+  t.strictSame(counts(full), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0"]);
   t.match(full.waiting, exactly([{ tasks: 1, reason: /^no suitable node/ }]));
   rig.store.put({ op: "create", table: "nodes", row: aNode({ id: "w4" }) });
   const free = await planned("drain");
-  t.same(counts(free), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0", "w4 0 1 0"]);
-  t.same(free.waiting, []);
-  t.same(counts(await planned("active")), ["w1 1 0 0", "w2 1 0 0", "w3 1 0 0"]);
+  t.strictSame(counts(free), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0", "w4 0 1 0"]);
+  t.strictSame(free.waiting, []);
+  t.strictSame(counts(await planned("active")), ["w1 1 0 0", "w2 1 0 0", "w3 1 0 0"]);
   t.equal(rig.store.view.table("nodes").get("w1")?.spec.Availability, "active");
   t.match(await refused(planned("away")), /vailability/);
 });
@@ -103,7 +103,7 @@ t.test("a node that becomes active again loses the tasks that it no longer suits
   const TaskTemplate = { ContainerSpec: { Image: "app:1" }, Placement };
   await running(rig, replicas(1, { TaskTemplate }), ["w1"]);
   const result = await rig.client.call("node.plan", { ref: "w1", availability: "active" }, never);
-  t.same(counts(result), ["w1 0 0 1", "w2 0 1 0"]);
+  t.strictSame(counts(result), ["w1 0 0 1", "w2 0 1 0"]);
 });
 
 t.test("a plan does not repeat the completed tasks of a job", async t => {
@@ -117,14 +117,14 @@ t.test("a plan does not repeat the completed tasks of a job", async t => {
     rig.store.put({ op: "create", table: "tasks", row });
   }
   const args = { ref: "w1", availability: "drain" };
-  t.same(counts(await rig.client.call("node.plan", args, never)), []);
-  t.same(counts(await plan(rig, job, "job")), []);
+  t.strictSame(counts(await rig.client.call("node.plan", args, never)), []);
+  t.strictSame(counts(await plan(rig, job, "job")), []);
 });
 
 t.test("a plan names the reason for tasks without a node", async t => {
   const rig = rigWithWorkers();
   const result = await plan(rig, replicas(5, reserving(5 * GIB)));
-  t.same(counts(result), ["w1 0 1 0", "w2 0 1 0", "w3 0 1 0"]);
+  t.strictSame(counts(result), ["w1 0 1 0", "w2 0 1 0", "w3 0 1 0"]);
   t.match(result.waiting, exactly([{ tasks: 2, nodes: exactly([]) }]));
   t.match(
     result.waiting[0]?.reason,
@@ -148,7 +148,7 @@ t.test("a plan of a global service names the unsuitable nodes", async t => {
   rig.store.put({ op: "patch", table: "nodes", id: "w2", fields: { description } });
   const spec = aSpec("agent", { Mode: { Global: {} }, ...reserving(2 * GIB) });
   const result = await plan(rig, spec);
-  t.same(counts(result), ["w1 0 1 0", "w3 0 1 0"]);
+  t.strictSame(counts(result), ["w1 0 1 0", "w3 0 1 0"]);
   t.match(
     result.waiting,
     exactly([{ tasks: 1, nodes: exactly(["w2"]), reason: /^insufficient resources/ }]),
@@ -159,8 +159,8 @@ t.test("a plan of a global service names the unsuitable nodes", async t => {
 t.test("scaling keeps running tasks", async t => {
   const rig = rigWithWorkers();
   await running(rig, replicas(2), ["w1", "w2"]);
-  t.same(counts(await plan(rig, replicas(4), "web")), ["w1 1 1 0", "w2 1 0 0", "w3 0 1 0"]);
-  t.same(counts(await plan(rig, replicas(1), "web")), ["w1 1 0 0", "w2 0 0 1"]);
+  t.strictSame(counts(await plan(rig, replicas(4), "web")), ["w1 1 1 0", "w2 1 0 0", "w3 0 1 0"]);
+  t.strictSame(counts(await plan(rig, replicas(1), "web")), ["w1 1 0 0", "w2 0 0 1"]);
 });
 
 t.test("a plan of an update covers all its steps", async t => {
@@ -169,7 +169,7 @@ t.test("a plan of an update covers all its steps", async t => {
   const spec = replicas(3, { UpdateConfig, ...reserving(5 * GIB) });
   await running(rig, spec, ["w1", "w2", "w3"]);
   const result = await plan(rig, replicas(3, { UpdateConfig, ...reserving(6 * GIB) }), "web");
-  t.same(counts(result), ["w1 0 1 1", "w2 0 1 1", "w3 0 1 1"]);
+  t.strictSame(counts(result), ["w1 0 1 1", "w2 0 1 1", "w3 0 1 1"]);
   t.match(result, { waiting: exactly([]), unfinished: false });
 });
 
@@ -177,7 +177,7 @@ t.test("a plan says if an update cannot finish", async t => {
   const rig = rigWithWorkers();
   await running(rig, replicas(3), ["w1", "w2", "w3"]);
   const result = await plan(rig, replicas(3, reserving(64 * GIB, "2")), "web");
-  t.same(counts(result), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0"]);
+  t.strictSame(counts(result), ["w1 0 0 1", "w2 1 0 0", "w3 1 0 0"]);
   t.match(result, { unfinished: true, waiting: exactly([{ tasks: 1 }]) });
   t.match(planText(result), /the update would not continue until these tasks have a node\n$/);
 });

@@ -45,26 +45,29 @@ function kept({ previous = spec(1), present, state, task, next }: Case): NamedSp
 
 t.test("an update of a version that works keeps that version, as in swarm mode", async t => {
   const state = "completed";
-  t.same(kept({ present: spec(2), state, next: spec(3) }), spec(2));
-  t.same(
+  t.strictSame(kept({ present: spec(2), state, next: spec(3) }), spec(2));
+  t.strictSame(
     kept({ present: spec(2), state, next: scaled(2) }),
     spec(2),
     "scaling keeps the version that worked",
   );
   const labelled = spec(2, { Labels: { a: "b" } });
-  t.same(
+  t.strictSame(
     kept({ present: spec(2), state, next: labelled }),
     spec(2),
     "a change of labels keeps the version that worked",
   );
-  t.same(kept({ previous: spec(2), present: scaled(2), next: spec(3) }), scaled(2));
-  t.same(
+  t.strictSame(kept({ previous: spec(2), present: scaled(2), next: spec(3) }), scaled(2));
+  t.strictSame(
     kept({ previous: null, present: spec(1), next: spec(1) }),
     spec(1),
     "the first update keeps the version that was created",
   );
   for (const back of ["rollback_started", "rollback_completed"] as const) {
-    t.same(kept({ previous: spec(2), present: spec(1), state: back, next: spec(3) }), spec(1));
+    t.strictSame(
+      kept({ previous: spec(2), present: spec(1), state: back, next: spec(3) }),
+      spec(1),
+    );
   }
 });
 
@@ -81,22 +84,22 @@ t.test("an update that changes nothing keeps the present version if it has worke
       ContainerSpec: { Image: "web:2", Mounts: [{ Target: "/b" }, { Target: "/a" }] },
     },
   });
-  t.same(kept({ present, state: "completed", next }), present, "as image updaters expect");
-  t.same(kept({ previous: present, present: next, next }), next, "also the second time");
+  t.strictSame(kept({ present, state: "completed", next }), present, "as image updaters expect");
+  t.strictSame(kept({ previous: present, present: next, next }), next, "also the second time");
   for (const state of ["updating", "paused"] as const) {
-    t.same(kept({ present, state, next }), spec(1), state);
+    t.strictSame(kept({ present, state, next }), spec(1), state);
   }
-  t.same(kept({ present, next }), spec(1), "the update has not begun");
+  t.strictSame(kept({ present, next }), spec(1), "the update has not begun");
 });
 
 t.test("a version that has not worked is never the one to go back to", async t => {
   for (const state of ["paused", "updating"] as const) {
-    t.same(
+    t.strictSame(
       kept({ present: spec(2), state, next: spec(3) }),
       spec(1),
       `an update while the last one is ${state} keeps the version before both`,
     );
-    t.same(
+    t.strictSame(
       kept({ present: spec(2), state, next: scaled(2) }),
       spec(1),
       `scaling while the last update is ${state} keeps the version before both`,
@@ -104,13 +107,16 @@ t.test("a version that has not worked is never the one to go back to", async t =
   }
   // A resumed update has no status if no task of the old version is left.
   const failing = { status: aStatus("failed"), endedAtMs: NOW_MS - 1 };
-  t.same(kept({ present: spec(2), task: failing, next: spec(3) }), spec(1));
+  t.strictSame(kept({ present: spec(2), task: failing, next: spec(3) }), spec(1));
   const heedless = spec(2, { UpdateConfig: { FailureAction: "continue" } });
-  t.same(kept({ present: heedless, state: "completed", task: failing, next: heedless }), spec(1));
+  t.strictSame(
+    kept({ present: heedless, state: "completed", task: failing, next: heedless }),
+    spec(1),
+  );
   const started = { status: aStatus("running"), runningSinceMs: NOW_MS - 1 };
-  t.same(kept({ present: spec(2), task: started, next: spec(3) }), spec(1));
+  t.strictSame(kept({ present: spec(2), task: started, next: spec(3) }), spec(1));
   const stable = { status: aStatus("running"), runningSinceMs: 1 };
-  t.same(
+  t.strictSame(
     kept({ present: spec(2), task: stable, next: spec(3) }),
     spec(2),
     "a version whose tasks have run long enough counts as working",
@@ -129,9 +135,9 @@ t.test("a job that has failed is not the one to go back to", async t => {
   const ended = (state: "failed" | "complete") =>
     ({ slot: 0, desiredState: "shutdown", status: aStatus(state), endedAtMs: 2 }) as const;
   const jobs = { previous: job(1), present: job(2), next: job(3) };
-  t.same(kept({ ...jobs, task: ended("failed") }), job(1));
-  t.same(kept({ ...jobs, task: ended("complete") }), job(2));
+  t.strictSame(kept({ ...jobs, task: ended("failed") }), job(1));
+  t.strictSame(kept({ ...jobs, task: ended("complete") }), job(2));
   const again = { ...jobs, next: job(2) };
-  t.same(kept({ ...again, task: { slot: 0, status: aStatus("running") } }), job(1));
-  t.same(kept({ ...again, task: ended("complete") }), job(2));
+  t.strictSame(kept({ ...again, task: { slot: 0, status: aStatus("running") } }), job(1));
+  t.strictSame(kept({ ...again, task: ended("complete") }), job(2));
 });

@@ -61,10 +61,10 @@ t.test("restart, stop and pull use up no release, and a rollback does not undo t
   t.equal((await cluster.pass().history()).length, 2);
   const before = cluster.started.length;
   t.match(await cluster.rollBack(), { release: 3, returnsTo: 1 });
-  t.same(cluster.pass().started.slice(before), ["web:1"]);
+  t.strictSame(cluster.pass().started.slice(before), ["web:1"]);
   t.match((await cluster.history()).slice(2), { length: 1, 0: /^3 rollback, deployed/ });
   await edit(cluster, "worker", started);
-  t.same(cluster.pass().runs(), ["db db:1", "web web:1", "worker worker:1"]);
+  t.strictSame(cluster.pass().runs(), ["db db:1", "web web:1", "worker worker:1"]);
   t.equal((await cluster.history()).length, 3);
 });
 
@@ -72,9 +72,9 @@ t.test("a stopped project is not a problem, and up starts it in order", async t 
   const cluster = await deployed("1");
   for (const name of ["web", "worker", "db"]) await edit(cluster, name, stopped);
   cluster.pass(200).changeLeader();
-  t.same(cluster.pass().runs(), []);
-  t.same(serviceProblems(cluster.store.view, cluster.clock.nowMs()), []);
-  t.same((await cluster.up(shop("1"))).changes, ["db: start", "web: start", "worker: start"]);
+  t.strictSame(cluster.pass().runs(), []);
+  t.strictSame(serviceProblems(cluster.store.view, cluster.clock.nowMs()), []);
+  t.strictSame((await cluster.up(shop("1"))).changes, ["db: start", "web: start", "worker: start"]);
   t.equal(cluster.pass().started.at(-1), "web:1");
   t.equal(cluster.runs().length, 3);
   t.equal((await cluster.history()).length, 1);
@@ -86,7 +86,7 @@ t.test(
     const cluster = await deployed("1");
     for (const name of ["web", "worker"]) await edit(cluster, name, stopped);
     await cluster.pass().up({ web: shop("bad").web });
-    t.same(cluster.pass(60).runs(), ["db db:1", "web web:1"]);
+    t.strictSame(cluster.pass(60).runs(), ["db db:1", "web web:1"]);
   },
 );
 
@@ -96,7 +96,7 @@ t.test("a run without credentials gets those of the service with its image", asy
   const labels = { [RUN_LABEL]: "started" };
   await cluster.up({ same: { image: "web:1", isJob: true, labels } });
   await cluster.up({ other: { image: "other:1", isJob: true, labels } });
-  t.same(
+  t.strictSame(
     ["same", "other"].map(name => authOf(serviceOf(cluster, name).spec)),
     ["secret", ""],
   );
@@ -120,29 +120,29 @@ t.test("global services and schedules stop too", async t => {
     cluster.pass().runs().length,
     serviceOf(cluster, "dump").schedule?.suspended,
   ];
-  t.same(state(), [3, false]);
+  t.strictSame(state(), [3, false]);
   for (const name of ["agent", "dump"]) await edit(cluster, name, stopped);
-  t.same(state(), [0, true]);
-  t.same(serviceProblems(cluster.pass(200).store.view, cluster.clock.nowMs()), []);
+  t.strictSame(state(), [0, true]);
+  t.strictSame(serviceProblems(cluster.pass(200).store.view, cluster.clock.nowMs()), []);
   await cluster.up({}, { Services });
-  t.same(state(), [3, false]);
+  t.strictSame(state(), [3, false]);
 });
 
 t.test("a stopped service runs until its stopped dependents have ended", async t => {
   const cluster = await deployed("1");
   cluster.busy.add("web:1");
   for (const name of ["web", "worker", "db"]) await edit(cluster, name, stopped);
-  t.same(cluster.pass().runs(), ["db db:1", "web web:1"]);
+  t.strictSame(cluster.pass().runs(), ["db db:1", "web web:1"]);
   cluster.changeLeader();
-  t.same(cluster.pass().runs(), ["db db:1", "web web:1"]);
+  t.strictSame(cluster.pass().runs(), ["db db:1", "web web:1"]);
   cluster.busy.clear();
-  t.same(cluster.pass(3).runs(), []);
+  t.strictSame(cluster.pass(3).runs(), []);
 });
 
 t.test("a dependent that keeps running does not delay a stop", async t => {
   const cluster = await deployed("1");
   await edit(cluster, "db", stopped);
-  t.same(cluster.pass(3).runs(), ["web web:1", "worker worker:1"]);
+  t.strictSame(cluster.pass(3).runs(), ["web web:1", "worker worker:1"]);
 });
 
 t.test("only a new version or other data gets a monitor period", async t => {

@@ -13,7 +13,7 @@ t.test("readers of events stay while the node is demoted and promoted", async t 
   const join = (store: MemoryStore, id: string): void => {
     store.put({ op: "create", table: "nodes", row: aNode({ id }) });
   };
-  t.same(relay.recent(), []);
+  t.strictSame(relay.recent(), []);
   relay.follow(new SwarmEventLog(first));
   join(first, "n1");
   relay.follow(null);
@@ -22,12 +22,12 @@ t.test("readers of events stay while the node is demoted and promoted", async t 
   join(second, "n3");
   relay.follow(log);
   join(second, "n4");
-  t.same(
+  t.strictSame(
     got,
     ["n1", "n4"],
     "the events that a new manager reads from the old log are not repeated",
   );
-  t.same(
+  t.strictSame(
     relay.recent().map(({ id }) => id),
     ["n3", "n4"],
   );
@@ -45,7 +45,7 @@ t.test("events and the feed show an image without a registry by its name", async
   });
   store.put(...createService(aService({ id: "s", spec: specOf("a") })));
   store.put({ op: "patch", table: "services", id: "s", fields: { spec: specOf("b") } });
-  t.same(log.recent().at(-1)?.attributes, {
+  t.strictSame(log.recent().at(-1)?.attributes, {
     name: "web",
     "image.old": "app:2",
     "image.new": "app:2",

@@ -97,7 +97,7 @@ t.test("a release, swarmd status and the exit code never disagree", async t => {
       const state = releases.at(-1)?.state;
       const works = broken.size === 0;
       results.add(state);
-      t.same(
+      t.strictSame(
         [up.error === null, status.error === null, state === "deployed", state === "deploying"],
         [works, works, works, false],
         `seed ${seed}, version ${version}`,
@@ -108,5 +108,5 @@ t.test("a release, swarmd status and the exit code never disagree", async t => {
       t.equal((await run("status")).error === null, works, "and status keeps its answer");
     }
   }
-  t.same([...results].sort(), ["deployed", "failed", "rolled back"]);
+  t.strictSame([...results].sort(), ["deployed", "failed", "rolled back"]);
 });

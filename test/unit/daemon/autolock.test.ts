@@ -70,7 +70,7 @@ t.test("the node's key stays encrypted after a renewal", async t => {
   t.ok(locked.locked);
   locked.unlock(unlockKey);
   t.notOk(locked.locked);
-  t.same(locked.current(), first);
+  t.strictSame(locked.current(), first);
   await locked.replace(await ca.identity("manager"));
   t.match(readFileSync(keyFile, "utf8"), /^-----BEGIN ENCRYPTED/, "the renewed key is encrypted");
   await locked.protect(null);
@@ -82,18 +82,22 @@ t.test("the log's key can be decrypted with the key that encrypted it", async t 
   const dek = await loadDek(dir, null);
   t.equal(dek.length, 32);
   t.equal(statSync(join(dir, "dek")).mode & 0o077, 0);
-  t.same(await loadDek(dir, null), dek);
+  t.strictSame(await loadDek(dir, null), dek);
   const [one, two] = [newUnlockKey(), newUnlockKey()];
   await wrapDek(dir, dek, [one]);
   t.notOk(readFileSync(join(dir, "dek"), "utf8").includes(Buffer.from(dek).toString("base64")));
-  t.same(await loadDek(dir, one), dek);
+  t.strictSame(await loadDek(dir, one), dek);
   await t.rejects(loadDek(dir, two), WRONG);
   await t.rejects(loadDek(dir, null), WRONG);
   await wrapDek(dir, dek, [one, two]);
-  t.same(await loadDek(dir, one), dek, "after a crash during the change, the old key works");
-  t.same(await loadDek(dir, two), dek, "after a crash during the change, the new key works");
+  t.strictSame(await loadDek(dir, one), dek, "after a crash during the change, the old key works");
+  t.strictSame(await loadDek(dir, two), dek, "after a crash during the change, the new key works");
   writeFileSync(join(dir, "dek"), dek);
-  t.same(await loadDek(dir, null), dek, "an unencrypted key of an earlier release can be read");
+  t.strictSame(
+    await loadDek(dir, null),
+    dek,
+    "an unencrypted key of an earlier release can be read",
+  );
   writeFileSync(join(dir, "dek"), '{"format":1,"wraps":[{}]}');
   await t.rejects(loadDek(dir, one), { code: "data_loss" });
 });
@@ -213,8 +217,8 @@ t.test("after a crash during a change of the unlock key, the log gets a new key"
   stop.abort();
   await running;
   const now = await loadDek(raftDir, unlockKey);
-  t.same(keys, [now]);
-  t.same(
+  t.strictSame(keys, [now]);
+  t.strictSame(
     now.subarray(dek.length),
     dek,
     "the new key contains the old one, which older entries need",
@@ -238,7 +242,7 @@ t.test("a locked manager that leaves removes its containers", async t => {
   await removeLeftContainers(node, engine.socketPath, never, parts);
   t.match(asked[0], /swarmd\.cluster\.id=k1.*com\.docker\.swarm\.node\.id=n1/);
   const removed = engine.requests.filter(request => request.startsWith("DELETE"));
-  t.same(removed.sort(), ["DELETE /containers/c1", "DELETE /containers/gone"]);
+  t.strictSame(removed.sort(), ["DELETE /containers/c1", "DELETE /containers/gone"]);
   await removeLeftContainers(node, "/nonexistent.sock", never, parts);
   t.pass("a node can leave without an Engine");
 });
@@ -266,5 +270,5 @@ t.test("a state from before the lock does not decrypt the keys", async t => {
   const first = await eventually(() => protections()[0], { what: "the guard's first step" });
   stop.abort();
   await running;
-  t.same(first.args, [unlockKey]);
+  t.strictSame(first.args, [unlockKey]);
 });

@@ -103,7 +103,7 @@ t.test("further sources of overlay packets are addresses or networks", async t =
         file: { path: "/nonexistent/swarmd.yaml", required: false },
       })
     ).dataPathSources;
-  t.same(await load("192.0.2.7, 10.1.2.3/8,FD00::1,0.0.0.0/0"), [
+  t.strictSame(await load("192.0.2.7, 10.1.2.3/8,FD00::1,0.0.0.0/0"), [
     "192.0.2.7",
     "10.0.0.0/8",
     "fd00::1",
@@ -126,7 +126,7 @@ t.test("the resources of the setting join those of the Engine", async t => {
     ).genericResources;
   const disk = { DiscreteResourceSpec: { Kind: "disk", Value: 2 } };
   const gpus = ["a", "b"].map(Value => ({ NamedResourceSpec: { Kind: "gpu", Value } }));
-  t.same(await load("disk=2, gpu=a,gpu=b"), [disk, ...gpus]);
+  t.strictSame(await load("disk=2, gpu=a,gpu=b"), [disk, ...gpus]);
   await t.rejects(
     load("disk"),
     /--node-generic-resource must be KIND=NUMBER or KIND=ID, not 'disk'/,
@@ -145,7 +145,7 @@ t.test("the resources of the setting join those of the Engine", async t => {
   const old = { DiscreteResourceSpec: { Kind: "disk", Value: 9 } };
   const agent = { describe: async () => described([fan, old]) } as AgentPort;
   const addresses = { listenAddr: "0.0.0.0:2377", apiAddr: "", httpAddr: "" };
-  t.same(
+  t.strictSame(
     await withSettings(
       agent,
       { ownResources: () => [disk], certificatePem: () => "PEM", needsReboot: () => true },
@@ -230,7 +230,7 @@ t.test("the node's state survives a restart, and damaged state is refused", asyn
     managers: ["10.0.0.5:2377"],
   };
   await file.save(state);
-  t.same(await file.load(), state);
+  t.strictSame(await file.load(), state);
   for (const text of ["", "{", "[]", '{"format":2}', '{"format":1,"raftId":"x"}']) {
     writeFileSync(path, text);
     await t.rejects(file.load(), { code: "data_loss" }, text);

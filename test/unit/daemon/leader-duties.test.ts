@@ -39,7 +39,7 @@ t.test(
     await elapse(clock, 100);
     store.put({ op: "create", table: "nodes", row: aNode({ id: "n1" }) });
     await elapse(clock, 5_000);
-    t.same(
+    t.strictSame(
       atMs.map(ms => ms - startMs),
       [0, 100, 600, 1_600],
     );
@@ -110,19 +110,19 @@ t.test(
     const deps = { store, raft: raft as unknown as RaftNode, clock, logger: silentLogger };
     const running = new RoleManager(deps).run(stop.signal);
     await elapse(clock, 2_000);
-    t.same(done, [], "while all nodes are managers, no role changes");
+    t.strictSame(done, [], "while all nodes are managers, no role changes");
     const demote = (id: string): void => {
       const spec = { Role: "worker", Availability: "active", Labels: {} } as const;
       store.put({ op: "patch", table: "nodes", id, fields: { spec } });
     };
     demote("n2");
     await elapse(clock, 500);
-    t.same(done, [], "without a quorum the manager stays in the Raft group");
+    t.strictSame(done, [], "without a quorum the manager stays in the Raft group");
     await elapse(clock, 1_000);
-    t.same(done, ["remove 2"]);
+    t.strictSame(done, ["remove 2"]);
     demote("n1");
     await elapse(clock, 500);
-    t.same(done, ["remove 2", "transfer"]);
+    t.strictSame(done, ["remove 2", "transfer"]);
     stop.abort();
     await running.catch(() => undefined);
   },
@@ -137,7 +137,7 @@ t.test("a reason that many tasks share is logged once", async t => {
   const waiting = (id: string) => ({ kind: "task", id, text: "no suitable node" }) as const;
   const paused = { kind: "service", id: "s1", text: "update paused" } as const;
   logNotes(logger, "scheduler", [waiting("t1"), paused, waiting("t2"), waiting("t3")]);
-  t.same(lines, [
+  t.strictSame(lines, [
     ["no suitable node", { planner: "scheduler", task: "t1", others: 2 }],
     ["update paused", { planner: "scheduler", service: "s1" }],
   ]);

@@ -150,7 +150,7 @@ t.test("a new node asks its Engine once for what makes the Engine start programs
   for (const { engine } of hosts) {
     await eventually(() => engine.requests.includes("GET /containers/json"), { what: "the audit" });
     const costly = engine.requests.filter(request => /^GET \/(version|info)$/.test(request));
-    t.same(costly, ["GET /version", "GET /info"]);
+    t.strictSame(costly, ["GET /version", "GET /info"]);
   }
   await Promise.all([first.close(), second.close()]);
 });

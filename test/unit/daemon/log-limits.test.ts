@@ -11,8 +11,11 @@ function viewOf(raft: Partial<typeof DEFAULT_SWARM_SPEC.Raft> | null): StateView
 
 t.test("the limits of the log", async t => {
   t.equal(logLimitsOf(viewOf(null)), null, "without a cluster there are no limits of the log");
-  t.same(logLimitsOf(viewOf({})), { snapshotEntries: 10_000, logEntriesForSlowFollowers: 500 });
-  t.same(logLimitsOf(viewOf({ SnapshotInterval: 300, LogEntriesForSlowFollowers: 0 })), {
+  t.strictSame(logLimitsOf(viewOf({})), {
+    snapshotEntries: 10_000,
+    logEntriesForSlowFollowers: 500,
+  });
+  t.strictSame(logLimitsOf(viewOf({ SnapshotInterval: 300, LogEntriesForSlowFollowers: 0 })), {
     snapshotEntries: 300,
     logEntriesForSlowFollowers: 0,
   });

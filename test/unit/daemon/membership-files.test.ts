@@ -42,5 +42,5 @@ t.test("the next start removes what an interrupted restore has written", async t
   const identity = await IdentityStore.open({ dataDir }, { logger: silentLogger });
   const files = new MembershipFiles({ dataDir }, { identity, logger: silentLogger });
   t.equal(await files.load(), null);
-  t.same(readdirSync(dataDir), []);
+  t.strictSame(readdirSync(dataDir), []);
 });

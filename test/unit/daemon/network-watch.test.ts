@@ -56,29 +56,29 @@ t.test("a small MTU of one host is one problem, until it is fixed", async t => {
   const scene = watched(t, 4);
   scene.passes = (from, to) => ([from, to].includes(2) ? 1400 : 1500);
   await scene.pass(30);
-  t.same(scene.problems(), ["Large packets are lost between n2 and n1; n3; n4"]);
-  t.same(scene.avoided(), ["n2"]);
+  t.strictSame(scene.problems(), ["Large packets are lost between n2 and n1; n3; n4"]);
+  t.strictSame(scene.avoided(), ["n2"]);
   scene.passes = () => 1500;
   await scene.pass(20);
-  t.same([scene.problems(), scene.avoided()], [[], []]);
+  t.strictSame([scene.problems(), scene.avoided()], [[], []]);
 });
 
 t.test("one broken link is named in its direction, and neither end is avoided", async t => {
   const scene = watched(t, 3);
   scene.passes = (from, to) => (from === 1 && to === 2 ? 0 : 1500);
   await scene.pass(30);
-  t.same(scene.problems(), ["Containers on n2 cannot be reached from n1"]);
-  t.same(scene.avoided(), []);
+  t.strictSame(scene.problems(), ["Containers on n2 cannot be reached from n1"]);
+  t.strictSame(scene.avoided(), []);
 });
 
 t.test("neither a short loss nor a daemon that does not answer is a broken link", async t => {
   const scene = watched(t, 3);
   scene.passes = (_, to) => (to === 2 ? 0 : 1500);
   await scene.pass(24);
-  t.same(scene.problems(), []);
+  t.strictSame(scene.problems(), []);
   scene.silent = "n2";
   await scene.pass(120);
-  t.same(scene.problems(), []);
+  t.strictSame(scene.problems(), []);
 });
 
 t.test("a round costs each host four probes, and every link has its turn", async t => {
@@ -87,5 +87,5 @@ t.test("a round costs each host four probes, and every link has its turn", async
   await scene.pass(20);
   t.equal(scene.probes, 4 * 40);
   await scene.pass(220);
-  t.same(scene.problems(), ["Containers on n27 cannot be reached from n1"]);
+  t.strictSame(scene.problems(), ["Containers on n27 cannot be reached from n1"]);
 });

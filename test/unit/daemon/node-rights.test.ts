@@ -173,13 +173,13 @@ t.test("the last certificate of a node is known, also if the next one did not ar
   t.ok(isLast(first));
   group.clock.advance(MINUTE_MS);
   const second = await renew();
-  t.same([isLast(first), isLast(second)], [false, true], "the first one was still valid");
+  t.strictSame([isLast(first), isLast(second)], [false, true], "the first one was still valid");
   group.clock.advance(100 * 24 * 60 * MINUTE_MS);
   const third = await renew();
-  t.same([isLast(second), isLast(third)], [true, true], "its node may wait for the answer");
+  t.strictSame([isLast(second), isLast(third)], [true, true], "its node may wait for the answer");
   group.clock.advance(2 * 60 * MINUTE_MS);
   const fourth = await renew();
-  t.same([second, third, fourth].map(isLast), [false, false, true]);
+  t.strictSame([second, third, fourth].map(isLast), [false, false, true]);
   group.remove(nodeId);
   t.notOk(isLast(fourth));
 });
@@ -230,7 +230,7 @@ t.test("docs/design/errors.md lists the permitted callers", async t => {
   const table = await accessTable();
   const page = readFileSync(new URL("../../../docs/design/errors.md", import.meta.url), "utf8");
   const written = page.split("\n").filter(line => /^\| (call|`[A-Z]\w+\.\w+`) \|/.test(line));
-  t.same(
+  t.strictSame(
     written,
     table.split("\n").filter(line => line !== "|---|---|---|"),
     `write:\n${table}`,

@@ -35,13 +35,17 @@ t.test("what happens in the old swarm becomes a problem", async t => {
   };
   const waits = "note old-swarm/switched";
   services = [{ ID: "a", Version: { Index: 9 }, Spec: { NewField: null, Name: "web" } }];
-  t.same(await problems(), [waits], "an election or an upgrade of the Engine is not a deployment");
+  t.strictSame(
+    await problems(),
+    [waits],
+    "an election or an upgrade of the Engine is not a deployment",
+  );
   services = [{ ID: "a", Spec: { Name: "web", Labels: { version: "2" } } }];
-  t.same(await problems(), [waits, "warning old-swarm/deployed"]);
+  t.strictSame(await problems(), [waits, "warning old-swarm/deployed"]);
   Availability = "";
-  t.same(await problems(), [waits, "warning old-swarm/deployed"]);
+  t.strictSame(await problems(), [waits, "warning old-swarm/deployed"]);
   Availability = "active";
-  t.same(await problems(), [waits, "urgent old-swarm/active"]);
+  t.strictSame(await problems(), [waits, "urgent old-swarm/active"]);
   stop.abort();
   await running;
 });

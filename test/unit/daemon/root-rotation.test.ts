@@ -166,13 +166,13 @@ t.test("nodes renew in small groups, and the root changes after the last one", a
   await eventually(() => cluster()?.rootRotationInProgress === false, { what: "the end" });
   t.equal(cluster()?.rootCa.certPem, next.certPem);
   t.equal(cluster()?.nextRoot, null);
-  t.notSame(cluster()?.joinTokens, row.joinTokens);
+  t.strictNotSame(cluster()?.joinTokens, row.joinTokens);
   await eventually(() => asked.size === 30, { what: "once more, to forget the old root" });
 
   asked.clear();
   const again = await issue(next, ca.clusterId);
   renew("n00", again.certPem, 0);
-  t.same([...asked], ["n00"], "a certificate of an older rotation does not count as renewed");
+  t.strictSame([...asked], ["n00"], "a certificate of an older rotation does not count as renewed");
   const third = await nextRoot(next, null, deps);
   for (const id of names) renew(id, again.certPem, 1);
   asked.clear();
@@ -211,10 +211,10 @@ t.test(
       ask: id => asked.push(id),
     });
     renewals.review(store.view);
-    t.same(asked, names.slice(0, 30));
+    t.strictSame(asked, names.slice(0, 30));
     clock.advance(RENEWAL_TURN_MS);
     renewals.tick(store.view);
-    t.same(asked, names, "the last node gets its turn, and nobody is asked twice");
+    t.strictSame(asked, names, "the last node gets its turn, and nobody is asked twice");
 
     const waitsFor = (): readonly string[] => {
       const [cluster] = store.view.table("cluster").all();
@@ -223,6 +223,6 @@ t.test(
     };
     for (const id of names.slice(1))
       store.put({ op: "patch", table: "nodes", id, fields: holding(renewed.certPem) });
-    t.same(waitsFor(), ["n00"]);
+    t.strictSame(waitsFor(), ["n00"]);
   },
 );

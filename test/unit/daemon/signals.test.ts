@@ -40,5 +40,9 @@ t.test("SIGHUP reads the settings again", async t => {
   daemon.signal("SIGHUP");
   const first = await daemon.logged("reloaded the settings");
   const changed = ["log-level", "node-generic-resource"];
-  t.same(first["changed"], changed, "a setting that was read before is not among the changed ones");
+  t.strictSame(
+    first["changed"],
+    changed,
+    "a setting that was read before is not among the changed ones",
+  );
 });

@@ -158,12 +158,12 @@ t.test("a session begins with all assignments and continues with changes", async
   const peer = world.connect("n1");
   peer.hello();
   await eventually(() => peer.kinds().includes("assignments"), { what: "COMPLETE" });
-  t.same(
+  t.strictSame(
     peer.kinds().slice(0, 4),
     ["heartbeat", "welcome", "managers", "assignments"],
     "the manager answers at once, and welcomes the node after the commit",
   );
-  t.same(
+  t.strictSame(
     peer.changes().map(change => `${change.action} ${change.kind}`),
     ["update secret", "update task"],
     "a secret arrives before its task, and only on the task's node",
@@ -178,13 +178,13 @@ t.test("a session begins with all assignments and continues with changes", async
   t.equal(peer.changes().length, 4);
   world.store.put({ op: "taskStatus", id: "t1", status: aStatus("failed") });
   world.store.put({ op: "taskStatus", id: "t3", status: aStatus("shutdown") });
-  t.same(peer.changes().at(-1), { action: "remove", kind: "secret", id: "sec1" });
+  t.strictSame(peer.changes().at(-1), { action: "remove", kind: "secret", id: "sec1" });
   world.store.put({ op: "delete", table: "tasks", id: "t1" });
-  t.same(peer.changes().at(-1), { action: "remove", kind: "task", id: "t1" });
+  t.strictSame(peer.changes().at(-1), { action: "remove", kind: "task", id: "t1" });
   const numbers = peer.got.flatMap(({ body }) =>
     body?.$case === "assignments" ? [[body.value.appliesTo, body.value.resultsIn]] : [],
   );
-  t.same(numbers[0], [0, 1]);
+  t.strictSame(numbers[0], [0, 1]);
   for (let i = 1; i < numbers.length; i += 1) t.equal(numbers[i]?.[0], numbers[i - 1]?.[1]);
 });
 
@@ -252,7 +252,7 @@ t.test("a task without a log driver gets the cluster's", async t => {
         ? [change.item.spec.TaskTemplate?.LogDriver]
         : [],
     );
-  t.same(drivers, [LogDriver, { Name: "none" }]);
+  t.strictSame(drivers, [LogDriver, { Name: "none" }]);
 });
 
 t.test("statuses are committed, acknowledged, and only for the node's own tasks", async t => {
@@ -349,7 +349,7 @@ t.test("in large clusters, nodes send fewer heartbeats, but enough of them", asy
     beats.push(pace.beatMs(5_000));
   }
   const [one, two, half] = [1_000, 2_000, 2_500];
-  t.same(beats, [one, one, two, two, one, half, half, two, 4_000, 4_000, half, one]);
+  t.strictSame(beats, [one, one, two, two, one, half, half, two, 4_000, 4_000, half, one]);
 });
 
 t.test("the leader knows the slowest clock of its nodes", async t => {
@@ -386,9 +386,9 @@ t.test("connected nodes learn a new heartbeat interval", async t => {
     [1_000, 0],
     [2_000, 1_000],
   ];
-  t.same(paces(peers[0]), [few, many200]);
+  t.strictSame(paces(peers[0]), [few, many200]);
   for (const peer of peers.slice(100)) peer.hangUp();
-  t.same(paces(peers[0]), [few, many200, few]);
+  t.strictSame(paces(peers[0]), [few, many200, few]);
 });
 
 t.test("a node does not get its own reports back", async t => {
@@ -534,7 +534,7 @@ t.test("the next leader knows that a daemon restarts", async t => {
   const next = new World({ op: "patch", table: "nodes", id: "n1", fields: { status } });
   t.teardown(() => next.end());
   await elapse(next.clock, 25_000);
-  t.same([next.state("n1"), next.state("n2")], ["ready", "down"]);
+  t.strictSame([next.state("n1"), next.state("n2")], ["ready", "down"]);
   const back = next.connect("n1");
   back.hello();
   await eventually(() => back.kinds().includes("welcome"), { what: "it is back" });
@@ -739,7 +739,7 @@ t.test("logs of tasks on any node", async t => {
   t.equal(await world.dispatcher.logs.publish("n1", { ...chunk, lines: [more, foreign] }), false);
   await world.dispatcher.logs.publish("n1", { ...chunk, done: true });
   await t.rejects(reading, { message: /incomplete log stream.*node n2 is not available/ });
-  t.same(lines, ["n1 t1 hello", "n1 t1 more", "n1 t1 more", "n1 t1 more"]);
+  t.strictSame(lines, ["n1 t1 hello", "n1 t1 more", "n1 t1 more", "n1 t1 more"]);
   t.equal(world.dispatcher.logs.size, 0, "no subscription remains");
 });
 
@@ -790,7 +790,7 @@ t.test("a reader that follows gets each line once, also after a node has reconne
   ] as const)
     await say(at, text);
   await eventually(() => lines.length === 3, { what: "the lines" });
-  t.same(lines, ["t1 one", "t1 two", "t1 three"]);
+  t.strictSame(lines, ["t1 one", "t1 two", "t1 three"]);
   const end = { ...chunk, done: true };
   await world.dispatcher.logs.publish("n1", end);
   world.store.put({ op: "delete", table: "services", id: "svc" });
@@ -856,7 +856,7 @@ t.test("a slow reader that follows gets the log of a node that has reconnected",
   second.hello();
   await eventually(() => second.kinds().includes("logSubscribe"), { what: "asked again" });
   const resumed = logs.publish("n1", { ...chunk, lines });
-  t.same([await read(), await read(), await read()], ["2", "3", "4"]);
+  t.strictSame([await read(), await read(), await read()], ["2", "3", "4"]);
   t.equal(await resumed, true);
   t.equal(await waiting, false, "the rest comes from the new connection");
   t.equal(await logs.publish("n1", { ...chunk, lines: [lineAt("5")] }), true);
@@ -873,7 +873,7 @@ t.test("a malformed description from an earlier release is repaired", async t =>
   const stored = (): unknown =>
     world.store.view.table("nodes").get("n3")?.description?.resources.generic;
   await eventually(() => (stored() as unknown[]).length === 1, { what: "the sound resource" });
-  t.same(stored(), generic.slice(1));
+  t.strictSame(stored(), generic.slice(1));
 });
 
 t.test("a node hears of the leader before the other managers", async t => {
@@ -889,7 +889,7 @@ t.test("a node hears of the leader before the other managers", async t => {
   const addrs = peer.got.flatMap(({ body }) =>
     body?.$case === "managers" ? body.value.addrs : [],
   );
-  t.same(addrs, ["m:2377", "k:2377", "n:2377"]);
+  t.strictSame(addrs, ["m:2377", "k:2377", "n:2377"]);
 });
 
 t.test("liveness: nodes get extra time if this process was suspended", async t => {
@@ -902,21 +902,25 @@ t.test("liveness: nodes get extra time if this process was suspended", async t =
     unreachedGraceMs: 60,
   });
   liveness.heard("a", 0);
-  t.same(liveness.expired(10), []);
-  t.same(liveness.expired(5_000), [], "this process was suspended, so no node has expired");
-  t.same(liveness.expired(5_020), []);
-  t.same(liveness.expired(5_060), []);
-  t.same(liveness.expired(5_100), ["a"]);
-  t.same(liveness.expired(5_140), [], "each node is reported once");
+  t.strictSame(liveness.expired(10), []);
+  t.strictSame(liveness.expired(5_000), [], "this process was suspended, so no node has expired");
+  t.strictSame(liveness.expired(5_020), []);
+  t.strictSame(liveness.expired(5_060), []);
+  t.strictSame(liveness.expired(5_100), ["a"]);
+  t.strictSame(liveness.expired(5_140), [], "each node is reported once");
   liveness.heard("b", 5_140);
   t.equal(liveness.quietMs(5_160), 20, "no check is needed before");
   const silent = liveness.silent(5_180);
   t.equal(liveness.quietMs(5_180), 0);
-  t.same(liveness.takeUnasked(silent), [["b", 5_140]]);
-  t.same(liveness.takeUnasked(silent), [], "the other nodes are asked once");
-  t.same(liveness.expired(5_300), [], "this process was suspended again");
+  t.strictSame(liveness.takeUnasked(silent), [["b", 5_140]]);
+  t.strictSame(liveness.takeUnasked(silent), [], "the other nodes are asked once");
+  t.strictSame(liveness.expired(5_300), [], "this process was suspended again");
   liveness.unreached("b", 5_140, 5_300);
-  t.same(liveness.expired(5_340), [], "answers about the time of the suspension do not count");
+  t.strictSame(
+    liveness.expired(5_340),
+    [],
+    "answers about the time of the suspension do not count",
+  );
 });
 
 t.test("chunks keep the order and the size limit", async t => {
@@ -926,7 +930,7 @@ t.test("chunks keep the order and the size limit", async t => {
       fc.integer({ min: 1, max: 60 }),
       (all, max) => {
         const chunks = chunkChanges(all, max);
-        t.same(chunks.flat(), all);
+        t.strictSame(chunks.flat(), all);
         return (
           chunks.length > 0 &&
           chunks.every(chunk => chunk.length <= 1 || chunk.join("").length <= max)
@@ -953,11 +957,11 @@ t.test("questions go through the node's session, which must also bring the answe
   const answered = ask("n1");
   const [first] = asked();
   if (first === undefined) throw new Error("n1 is asked");
-  t.same(JSON.parse(first.questionJson), question);
+  t.strictSame(JSON.parse(first.questionJson), question);
   const answer = { id: first.id, answerJson: '{"told":1}', error: "" };
   other.say({ $case: "answer", value: { ...answer, answerJson: '{"told":2}' } });
   peer.say({ $case: "answer", value: answer });
-  t.same(await answered, { told: 1 });
+  t.strictSame(await answered, { told: 1 });
   const late = ask("n1");
   const refused = t.rejects(late, { code: "deadline_exceeded" });
   await world.clock.advance(1_000);
@@ -1016,7 +1020,7 @@ for (const state of ["ready", "unknown"] as const) {
       await eventually(() => peers.every(peer => isWelcome(peer) || peer.closed), {
         what: "settled",
       });
-      t.same(
+      t.strictSame(
         names.filter((_, i) => peers[i]?.closed),
         ["crowd5"],
       );
@@ -1082,7 +1086,7 @@ t.test("only a node that was never heard after a cold start may be booting", asy
     presence.heard("n1");
     await elapse(clock, 25_000);
     presence.stop();
-    t.same(
+    t.strictSame(
       [...store.view.table("nodes").all()].map(({ status }) => [
         status.state,
         status.mayBeBooting === true,

@@ -102,7 +102,7 @@ class Rig {
 t.test("each node gets its few changes at once, and only its own", async t => {
   const rig = new Rig(["n1", "n2"]);
   rig.store.put(assigned("t1", "n1"), assigned("t2", "n1"));
-  t.same(rig.told, [{ nodeId: "n1", atMs: 0, taskIds: ["t1", "t2"] }]);
+  t.strictSame(rig.told, [{ nodeId: "n1", atMs: 0, taskIds: ["t1", "t2"] }]);
   rig.store.put(assigned("t3", "n2"));
   t.match(rig.told[1], { nodeId: "n2", taskIds: exactly(["t3"]) });
   rig.store.put({ op: "taskStatus", id: "t1", status: aStatus("running") });
@@ -128,7 +128,7 @@ t.test("messages to many nodes let other work run, and a pause follows", async t
   rig.timers.advance(1_000);
   t.ok((rig.told[10]?.atMs ?? 0) >= endMs + 80);
   const all = rig.told.flatMap(({ taskIds }) => taskIds);
-  t.same([...all].sort(), [...nodeIds.keys()].flatMap(i => [`a${i}`, `b${i}`]).sort());
+  t.strictSame([...all].sort(), [...nodeIds.keys()].flatMap(i => [`a${i}`, `b${i}`]).sort());
 });
 
 t.test("only the node whose message fails loses its session", async t => {
@@ -209,7 +209,7 @@ t.test("an encoded assignment names the items that it contains", async t => {
     { action: "remove", kind: "secret", id: "s" },
   ];
   for (const change of [...changes, ...changes]) {
-    t.same(JSON.parse(encoder.encode(change)), JSON.parse(JSON.stringify(change)));
+    t.strictSame(JSON.parse(encoder.encode(change)), JSON.parse(JSON.stringify(change)));
   }
 });
 
@@ -263,31 +263,31 @@ t.test("few statuses share a transaction, many fill several parallel ones", asyn
   };
   submit(0, 1);
   for (let i = 1; i < 100; i += 1) submit(i, 1);
-  t.same(
+  t.strictSame(
     store.submitted.map(({ length }) => length),
     [1],
     "while the first report is written, the others wait",
   );
   await store.commitAll();
-  t.same(done, [0]);
-  t.same(
+  t.strictSame(done, [0]);
+  t.strictSame(
     store.submitted.map(({ length }) => length),
     [1, 99],
   );
   for (let i = 100; i < 4_100; i += 1) submit(i, 1);
-  t.same(
+  t.strictSame(
     store.submitted.slice(2).map(({ length }) => length),
     new Array(7).fill(200),
     "at most eight writes are under way",
   );
   while (done.length < 4_100) await store.commitAll();
-  t.same(
+  t.strictSame(
     store.submitted.flat(),
     reports(0, 4_100).map(({ taskId }) => taskId),
     "reports are written in their order",
   );
   submit(5_000, 450);
-  t.same(
+  t.strictSame(
     store.submitted.slice(-3).map(({ length }) => length),
     [200, 200, 50],
   );

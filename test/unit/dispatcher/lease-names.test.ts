@@ -33,12 +33,12 @@ t.test("a lease gets the names of its container", async t => {
     await elapse(clock, ms);
     return store.view.table("tasks").get("t")?.networks[0]?.aliases;
   };
-  t.same(await namesAfter(1_000), [], "its container has not started yet");
+  t.strictSame(await namesAfter(1_000), [], "its container has not started yet");
   containers = [{ addr: "10.0.1.5", names: ["tool", "helper", "api.example.com"] }];
-  t.same(await namesAfter(1_000), ["tool", "helper"], "without names of the internet");
+  t.strictSame(await namesAfter(1_000), ["tool", "helper"], "without names of the internet");
   await elapse(clock, 600_000);
   containers = [{ addr: "10.0.1.5", names: ["renamed"] }];
-  t.same(await namesAfter(60_000), ["renamed"]);
+  t.strictSame(await namesAfter(60_000), ["renamed"]);
   store.put({ op: "delete", table: "tasks", id: "t" });
   const before = questions;
   await elapse(clock, 600_000);

@@ -117,9 +117,9 @@ t.test("malformed rows of an earlier release can be listed", async t => {
 });
 
 t.test("valid reports are stored unchanged", async t => {
-  t.same(decodeDescription(JSON.stringify(DESCRIPTION)), DESCRIPTION);
+  t.strictSame(decodeDescription(JSON.stringify(DESCRIPTION)), DESCRIPTION);
   const json = JSON.stringify({ taskId: "t1", status: STATUS });
-  t.same(decodeStatusUpdates([json]), [{ taskId: "t1", status: STATUS }]);
+  t.strictSame(decodeStatusUpdates([json]), [{ taskId: "t1", status: STATUS }]);
 });
 
 t.test("the size of a node's reports is limited", async t => {

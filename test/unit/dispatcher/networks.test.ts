@@ -157,13 +157,13 @@ t.test("a node gets only the networks of its tasks", async t => {
   const world = new World(taskRow("t5", "n1", "net1", "running"));
   const n1 = await world.connect("n1", "10.77.0.1");
   const n2 = await world.connect("n2", "10.77.0.2");
-  t.same(n1.table.networkIds(), ["net1"]);
-  t.same(
+  t.strictSame(n1.table.networkIds(), ["net1"]);
+  t.strictSame(
     n2.table.networkIds(),
     [],
     "a node without a task on the network does not get the network",
   );
-  t.same(
+  t.strictSame(
     [...n2.table.hosts.values()].map(({ addr }) => addr),
     ["10.77.0.1", "10.77.0.2"],
   );
@@ -174,21 +174,21 @@ t.test("a node gets only the networks of its tasks", async t => {
       { serviceId: "web", vip: "10.0.1.2", aliases: exactly(["alias"]), ports: exactly([]) },
     ]),
   );
-  t.same(n1.servers("net1"), ["10.0.1.5"]);
+  t.strictSame(n1.servers("net1"), ["10.0.1.5"]);
 
   world.store.put(taskRow("t6", "n2", "net1", "assigned"));
-  t.same(n2.table.networkIds(), ["net1"], "the node gets the network with its first task");
+  t.strictSame(n2.table.networkIds(), ["net1"], "the node gets the network with its first task");
   t.match(n2.table.network("net1")?.endpoints.get("net1/t5"), {
     nodeId: "n1",
     serving: true,
     hostname: /^web\..+\.t5-on-x$/,
   });
   t.match(n1.table.network("net1")?.endpoints.get("net1/t6"), { nodeId: "n2", serving: false });
-  t.same(n2.desired.get("t6"), "running");
+  t.strictSame(n2.desired.get("t6"), "running");
 
   const failed = { op: "taskStatus", id: "t6", status: aStatus("failed") } as const;
   world.store.put(failed);
-  t.same(n2.table.networkIds(), [], "the node loses the network after its last task");
+  t.strictSame(n2.table.networkIds(), [], "the node loses the network after its last task");
   t.equal(n1.table.network("net1")?.endpoints.size, 1);
   world.store.put({ op: "patch", table: "services", id: "web", fields: { pendingDelete: true } });
   t.match(
@@ -233,16 +233,16 @@ t.test("an address of a stateful slot leads to the old task until it has ended",
       .filter(({ serviceId }) => serviceId === "db")
       .map(({ taskId, nodeId, addr, hostname }) => `${taskId} ${nodeId} ${addr} ${hostname}`);
   world.store.put(task("t6", "n2", "ready"));
-  t.same(places(), ["t5 n1 10.0.1.5 db-1"]);
-  t.same(n1.servers("net1"), ["10.0.1.5"]);
+  t.strictSame(places(), ["t5 n1 10.0.1.5 db-1"]);
+  t.strictSame(n1.servers("net1"), ["10.0.1.5"]);
   world.store.put(END);
-  t.same(
+  t.strictSame(
     places(),
     ["t5 n1 10.0.1.5 db-1"],
     "the address still belongs to the old task, which has not ended",
   );
   world.store.put({ op: "taskStatus", id: "t5", status: aStatus("shutdown") });
-  t.same(places(), ["t6 n2 10.0.1.5 db-1"], "the name leads to the new task before it runs");
+  t.strictSame(places(), ["t6 n2 10.0.1.5 db-1"], "the name leads to the new task before it runs");
   await world.end();
 });
 
@@ -250,7 +250,7 @@ t.test("every node has the ingress network, with its ports", async t => {
   const ingress = aNetwork({ id: "ing", vni: 4_096, spec: { Name: "ingress", Ingress: true } });
   const world = new World({ op: "create", table: "networks", row: ingress });
   const n2 = await world.connect("n2", "10.77.0.2");
-  t.same(n2.table.networkIds(), ["ing"]);
+  t.strictSame(n2.table.networkIds(), ["ing"]);
   t.match(n2.table.network("ing")?.services.get("ing/web"), {
     vip: "",
     ports: exactly([{ protocol: "tcp", published: 8_080, target: 80 }]),
@@ -263,7 +263,7 @@ t.test("every node has the ingress network, with its ports", async t => {
     "the network has the service while its update waits for the allocator",
   );
   world.store.put({ op: "delete", table: "networks", id: "ing" });
-  t.same(n2.table.networkIds(), []);
+  t.strictSame(n2.table.networkIds(), []);
   await world.end();
 });
 
@@ -276,10 +276,14 @@ t.test("a removed network remains on its nodes until its last task has ended", a
   const fields = { pendingDelete: true, isNeeded: true };
   world.store.put({ op: "patch", table: "services", id: "web", fields });
   world.store.put({ op: "delete", table: "networks", id: "net1" });
-  t.same(n1.servers("net1"), ["10.0.1.5", "10.0.1.6"], "a task that ends later is still found");
+  t.strictSame(
+    n1.servers("net1"),
+    ["10.0.1.5", "10.0.1.6"],
+    "a task that ends later is still found",
+  );
   t.match(n1.table.network("net1")?.services.get("net1/web"), { name: "web", vip: "10.0.1.2" });
   world.store.put({ op: "taskStatus", id: "t6", status: aStatus("shutdown") });
-  t.same(n1.servers("net1"), ["10.0.1.5"]);
+  t.strictSame(n1.servers("net1"), ["10.0.1.5"]);
   world.store.put({ op: "taskStatus", id: "t5", status: aStatus("shutdown") });
   t.notOk(n1.table.networkIds().includes("net1"));
   await world.end();
@@ -319,7 +323,7 @@ t.test("after any history, incremental tables equal complete ones", async t => {
       }
       for (const [i, peer] of peers.entries()) {
         const fresh = await world.connect(`n${i + 1}`, `10.77.0.${i + 1}`);
-        t.same(sorted(peer.table), sorted(fresh.table));
+        t.strictSame(sorted(peer.table), sorted(fresh.table));
       }
       await world.end();
     }),
@@ -350,8 +354,8 @@ t.test("a task stops when no node sends it connections any more", async t => {
   const n2 = await world.connect("n2", "10.77.0.2");
   const [old1, old2] = [n1.sequence, n2.sequence];
   world.store.put(END);
-  t.same(n2.servers("net1"), ["10.0.1.6"], "a task that is to end gets no new connections");
-  t.same(n1.servers("net1"), ["10.0.1.6"]);
+  t.strictSame(n2.servers("net1"), ["10.0.1.6"], "a task that is to end gets no new connections");
+  t.strictSame(n1.servers("net1"), ["10.0.1.6"]);
   t.equal(
     n1.desired.get("t5"),
     "running",
@@ -416,11 +420,11 @@ t.test("each node gets the smallest free index", async t => {
   const indexes = (): (number | undefined)[] =>
     [...store.view.table("nodes").all()].map(node => node.overlayIndex);
   settle();
-  t.same(indexes(), [1, 2, 3]);
+  t.strictSame(indexes(), [1, 2, 3]);
   store.put({ op: "delete", table: "nodes", id: "b" });
   store.put({ op: "create", table: "nodes", row: aNode({ id: "d" }) });
   settle();
-  t.same(indexes(), [1, 3, 2]);
+  t.strictSame(indexes(), [1, 3, 2]);
   t.equal(settle(), 0, "planning again does nothing");
 });
 
@@ -428,12 +432,12 @@ t.test("reports about the data path are checked", async t => {
   const said = (overlay: unknown): NodeDescription["overlay"] =>
     decodeDescription(JSON.stringify({ ...description("10.0.0.1"), overlay })).overlay;
   const key = `${"A".repeat(43)}=`;
-  t.same(said({ addr: "10.0.0.1", publicKey: key, problem: "x" }), {
+  t.strictSame(said({ addr: "10.0.0.1", publicKey: key, problem: "x" }), {
     addr: "10.0.0.1",
     publicKey: key,
     problem: "x",
   });
-  t.same(said({ addr: "10.0.0.1 dev lo", publicKey: "$(reboot)" }), {
+  t.strictSame(said({ addr: "10.0.0.1 dev lo", publicKey: "$(reboot)" }), {
     addr: "",
     publicKey: "",
     problem: "",
@@ -481,7 +485,7 @@ t.test("a plain container gets an address of the cluster and appears in the tabl
   const first = await settled(leases.take("n1", "att", { family: "ipv4" }, signal));
   t.equal(first.address, "10.0.9.2/29");
   t.equal(first.networkId, "att-id", "the network is found by its name");
-  t.same(n1.table.networkIds(), ["att-id"], "the node gets the network with its container");
+  t.strictSame(n1.table.networkIds(), ["att-id"], "the node gets the network with its container");
   t.match(n1.table.network("att-id")?.endpoints.get(`att-id/${first.taskId}`), {
     addr: "10.0.9.2",
   });
@@ -490,7 +494,7 @@ t.test("a plain container gets an address of the cluster and appears in the tabl
   t.equal(n1.table.network("att-id")?.endpoints.size, 2, "both nodes know both containers");
   await t.rejects(leases.release("n2", first.taskId, signal), { code: "permission_denied" });
   await leases.release("n1", first.taskId, signal);
-  t.same(n1.table.networkIds(), [], "the network has left the node");
+  t.strictSame(n1.table.networkIds(), [], "the network has left the node");
   t.equal(n2.table.network("att-id")?.endpoints.size, 1);
   const rows = (): number => world.store.view.tasksOfNode("n2").length;
   const before = rows();
@@ -538,7 +542,7 @@ t.test("keys of encrypted tunnels go only to the nodes that need them", async t 
   const status = aStatus("complete");
   world.store.put({ op: "patch", table: "tasks", id: "t3", fields: { status } });
   await eventually(() => n1.table.mesh === null, { what: "n1 needs it no more" });
-  t.same(n2.table.mesh?.psk, "k5");
+  t.strictSame(n2.table.mesh?.psk, "k5");
   await world.end();
 });
 

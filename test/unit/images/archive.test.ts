@@ -52,7 +52,7 @@ t.test("an archive without the layers that the other node has", async t => {
     "cc/layer.tar": "an older Engine's layer",
   };
   const tar = await buffer(archive(files));
-  t.same(await sizesIn(filtered(tar, ["sha256:aa", "sha256:cc"], [64 * 1024])), {
+  t.strictSame(await sizesIn(filtered(tar, ["sha256:aa", "sha256:cc"], [64 * 1024])), {
     "blobs/sha256/bb": LARGE.length,
     "manifest.json": 2,
     "cc/layer.tar": files["cc/layer.tar"].length,

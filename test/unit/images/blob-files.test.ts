@@ -98,11 +98,11 @@ t.test("the repositories of an image, as containerd notes them", async t => {
   });
   const built = store.add("built here");
   const content = await store.start(t);
-  t.same(await repositoriesOf(content, imageOf(id, [])), [
+  t.strictSame(await repositoriesOf(content, imageOf(id, [])), [
     "docker.io/library/app",
     "docker.io/team/app",
   ]);
-  t.same(await repositoriesOf(content, imageOf(built, [])), []);
+  t.strictSame(await repositoriesOf(content, imageOf(built, [])), []);
 });
 
 t.test("an image for several processors, without the layers that a node has", async t => {
@@ -120,12 +120,12 @@ t.test("an image for several processors, without the layers that a node has", as
   const id = store.add({ mediaType: "index", manifests });
   const image = imageOf(id, ["sha256:1", "sha256:2"]);
   const content = await store.start(t);
-  t.same(await layerBlobs(content, image), [{ digest: base }, { digest: last }]);
+  t.strictSame(await layerBlobs(content, image), [{ digest: base }, { digest: last }]);
 
   const whole = await writtenArchive(await filesOfBlobs(content, image, "app:2", 0));
   const nameOf = (digest: string): string => digest.replace("sha256:", "blobs/sha256/");
   t.ok(whole[nameOf(base)]?.equals(LARGE));
-  t.same(JSON.parse(String(whole["manifest.json"])), [
+  t.strictSame(JSON.parse(String(whole["manifest.json"])), [
     { Config: nameOf(config), RepoTags: ["app:2"], Layers: [nameOf(base), nameOf(last)] },
   ]);
   t.match(JSON.parse(String(whole["index.json"])), {
@@ -139,7 +139,7 @@ t.test("an image for several processors, without the layers that a node has", as
   });
   const part = await writtenArchive(await filesOfBlobs(content, image, "app:2", 1));
   const { [nameOf(base)]: _base, ...others } = whole;
-  t.same(Object.keys(part).sort(), Object.keys(others).sort());
+  t.strictSame(Object.keys(part).sort(), Object.keys(others).sort());
   t.ok(nameOf(note) in part);
 });
 
@@ -174,11 +174,11 @@ t.test("images for several processors with the same layers, and without types", 
     return { config: JSON.parse(String(manifest))[0].Config, mediaType };
   };
   const config = configs[1]?.digest.replace("sha256:", "blobs/sha256/");
-  t.same(await indexOf(store.add({ manifests })), {
+  t.strictSame(await indexOf(store.add({ manifests })), {
     config,
     mediaType: "application/vnd.oci.image.index.v1+json",
   });
-  t.same(await indexOf(manifests[1]?.digest ?? ""), {
+  t.strictSame(await indexOf(manifests[1]?.digest ?? ""), {
     config,
     mediaType: "application/vnd.oci.image.manifest.v1+json",
   });
@@ -228,7 +228,7 @@ t.test("a layer without its blob is no base for another image", async t => {
   const deps = { clock: realClock, logger: silentLogger };
   const store = new ImageStore(new DockerEngine(engine, deps), deps);
   const { signal } = new AbortController();
-  t.same(await store.bestBase(diffIds, ["db:1"], signal), { image: "db:1", count: 1 });
+  t.strictSame(await store.bestBase(diffIds, ["db:1"], signal), { image: "db:1", count: 1 });
   await t.rejects(store.firstLayers("db:1", 2, signal), { code: "not_found" });
 });
 

@@ -61,8 +61,8 @@ t.test("the Engine finds names only in a new manifest", async t => {
   const files = await passed(
     await archiveOf(manifest("shop:1"), ...IMAGE, ["index.json", other], ["repositories", other]),
   );
-  t.same(Object.keys(files), ["2", "3", "5", "6", "manifest.json"]);
-  t.same(JSON.parse(files["manifest.json"] ?? ""), [
+  t.strictSame(Object.keys(files), ["2", "3", "5", "6", "manifest.json"]);
+  t.strictSame(JSON.parse(files["manifest.json"] ?? ""), [
     { Config: "2", RepoTags: ["shop:1"], Layers: ["3", "3"] },
   ]);
   t.ok(files["2"] === "config" && files["3"] === LAYER);
@@ -72,7 +72,7 @@ t.test("layers that the manager has are only named", async t => {
   const archive = await archiveOf(manifest("shop:1"), ["c.json", "config"], ["b/layer.tar", "new"]);
   const listed = '[{"Config":"2","RepoTags":["shop:1"],"Layers":["known-0","3"]}]';
   const files = { 2: "config", 3: "new", "manifest.json": listed };
-  t.same(await passed(archive, [null]), files);
+  t.strictSame(await passed(archive, [null]), files);
   const blob = { mediaType: "its own", digest: "sha256:base", size: 1e9 };
   const layout = await passed(archive, [blob]);
   const { manifests } = JSON.parse(layout["index.json"] ?? "");

@@ -58,16 +58,16 @@ t.test(
       store.put(...createService(aService({ id, spec })));
     }
     await nextTurn();
-    t.same([...held.keys()], [GOOD]);
-    t.same([...used], [GOOD]);
+    t.strictSame([...held.keys()], [GOOD]);
+    t.strictSame([...used], [GOOD]);
 
     // As after `docker system prune -a`.
     present.clear();
     held.clear();
     clock.advance(RECHECK_MS);
     await nextTurn();
-    t.same([...held.keys()], [GOOD]);
-    t.same(loads, [GOOD, WRONG, GOOD], "an image with the wrong content is not loaded again");
+    t.strictSame([...held.keys()], [GOOD]);
+    t.strictSame(loads, [GOOD, WRONG, GOOD], "an image with the wrong content is not loaded again");
     t.equal(warnings.length, 1);
 
     store.put({ op: "delete", table: "services", id: "good" });

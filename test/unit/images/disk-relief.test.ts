@@ -32,7 +32,7 @@ t.test("a node under pressure may remove what no service or rollback needs", asy
   t.teardown(() => stop.abort());
   void relieveDisks({ store, clock, carrier, logger: silentLogger }, stop.signal);
   await elapse(clock, RELIEF_EVERY_MS - 1);
-  t.same(orders, [["full", ["app:1"]]]);
+  t.strictSame(orders, [["full", ["app:1"]]]);
   await elapse(clock, 1);
   t.equal(orders.length, 2, "it is asked again");
   void relieveDisks(
@@ -97,5 +97,5 @@ t.test("a node under pressure is the scheduler's last choice", async t => {
   world.store.put(nodeWith("a", 10), ...createService(aService({ id: "s", spec: aSpec("web") })));
   t.equal(place(1), "a");
   world.store.put(nodeWith("b", 50));
-  t.same([2, 3, 4].map(place), ["b", "b", "b"]);
+  t.strictSame([2, 3, 4].map(place), ["b", "b", "b"]);
 });

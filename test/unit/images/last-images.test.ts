@@ -12,7 +12,7 @@ t.test("the digest of a tag outlives its service and the daemon", async t => {
   const before = new LastImages(path, silentLogger);
   for (const present of [[web("a")], [web("b")], []]) await before.record(present);
   const after = new LastImages(path, silentLogger);
-  t.same(await after.named("r.test:5000/app"), [web("b")]);
-  t.same(await after.named("r.test:5000/app:2"), []);
-  t.same(await after.named(web("a").image), []);
+  t.strictSame(await after.named("r.test:5000/app"), [web("b")]);
+  t.strictSame(await after.named("r.test:5000/app:2"), []);
+  t.strictSame(await after.named(web("a").image), []);
 });

@@ -114,7 +114,7 @@ t.test("an image from the files of an Engine, byte by byte", async t => {
   for (const digest of [image.Id, ...digests]) {
     t.equal(`sha256:${sha256(files[nameOf(digest)] ?? "")}`, digest);
   }
-  t.same(JSON.parse(String(files["manifest.json"])), [
+  t.strictSame(JSON.parse(String(files["manifest.json"])), [
     { Config: nameOf(image.Id), RepoTags: ["app:2"], Layers: digests.map(nameOf) },
   ]);
   const { manifests } = JSON.parse(String(files["index.json"]));
@@ -127,7 +127,7 @@ t.test("an image from the files of an Engine, byte by byte", async t => {
   const [first = "", second = ""] = digests.map(nameOf);
   const { [first]: _first, [second]: _second, ...others } = files;
   const last = await written(image, 2);
-  t.same(Object.keys(last), Object.keys(others), "without layers that the node has");
+  t.strictSame(Object.keys(last), Object.keys(others), "without layers that the node has");
 });
 
 /** An image whose layer has a link in the place of a file or folder. */
@@ -155,7 +155,7 @@ t.test("other drivers, and files that are missing", async t => {
 t.test("files that a power cut has truncated are found", async t => {
   const root = t.testdir();
   const layers = layersOf(await imageIn(root, LAYERS))?.layers ?? [];
-  t.same(await Promise.all(layers.map(truncatedFile)), [null, null, null]);
+  t.strictSame(await Promise.all(layers.map(truncatedFile)), [null, null, null]);
   const paths = ["l0/link", "l1/diff/many/2/100", "l2/diff/last/file"];
   for (const path of paths) writeFileSync(join(root, "overlay2", path), "");
   t.match(await Promise.all(layers.map(truncatedFile)), exactly(paths));

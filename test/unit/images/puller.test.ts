@@ -72,19 +72,19 @@ t.test("images are pulled unless they cannot have changed", async t => {
   const { engine, pull, asked } = await rig(t);
   answerPull(engine, { status: "Pulling from library/web" });
   t.equal(await pull("web:1"), "done");
-  t.same(asked(), [INSPECT("web:1"), PULL], "a missing image is pulled");
+  t.strictSame(asked(), [INSPECT("web:1"), PULL], "a missing image is pulled");
   engine.json(INSPECT("web:1"), {});
   t.equal(await pull("web:1"), "done");
-  t.same(
+  t.strictSame(
     asked(),
     [INSPECT("web:1"), PULL],
     "an image with a tag is pulled again, because the tag may have moved",
   );
   engine.json(INSPECT(`web:1@${DIGEST}`), {});
   t.equal(await pull(`web:1@${DIGEST}`), "done");
-  t.same(asked(), [INSPECT(`web:1@${DIGEST}`)], "an image with a digest is not pulled again");
+  t.strictSame(asked(), [INSPECT(`web:1@${DIGEST}`)], "an image with a digest is not pulled again");
   await Promise.all([pull("web:1"), pull("web:1"), pull("web:1")]);
-  t.same(asked(), [INSPECT("web:1"), PULL], "tasks with the same image share a pull");
+  t.strictSame(asked(), [INSPECT("web:1"), PULL], "tasks with the same image share a pull");
 });
 
 t.test("a registry that does not answer delays only the first task", async t => {
@@ -97,7 +97,7 @@ t.test("a registry that does not answer delays only the first task", async t => 
   t.equal(await silent, "the registry docker.io does not answer");
   asked();
   t.equal(await pull("db"), "the registry docker.io does not answer");
-  t.same(asked(), [INSPECT("db")]);
+  t.strictSame(asked(), [INSPECT("db")]);
   const lookup = { message: "dial tcp: lookup host: no such host" };
   engine.json(PULL, lookup, 500);
   t.equal(
@@ -138,7 +138,7 @@ t.test("an image with a digest is pulled if only that of another processor is he
   const pinned = `web@${DIGEST}`;
   engine.json(INSPECT(pinned), { Architecture: "amd64" });
   t.equal(await pull(pinned), "done");
-  t.same(asked(), [INSPECT(pinned)]);
+  t.strictSame(asked(), [INSPECT(pinned)]);
   engine.json("GET /info", { Containerd: { Address: join(t.testdir(), "none.sock") } });
   for (const Architecture of ["arm64", ""]) {
     engine.json(INSPECT(pinned), { Architecture, RootFS: {} });
@@ -151,7 +151,7 @@ t.test("an image of the cluster comes from managers, and no registry is asked", 
   const { pull, asked } = await rig(t);
   const image = `app:2@sha384:${"a".repeat(96)}`;
   t.equal(await pull(image), "done");
-  t.same(asked(), [`take ${image}`]);
+  t.strictSame(asked(), [`take ${image}`]);
 });
 
 t.test("a node's own image replaces that of a registry, but not one of the cluster", async t => {
@@ -168,7 +168,7 @@ t.test("a failed pull is logged once for all tasks", async t => {
   answerPull(engine, { errorDetail: { message: "denied" } });
   await Promise.all([pull("app:1"), pull("app:1")]);
   t.equal(await pull("app:1"), "denied");
-  t.same(warnings, [{ image: "app:1", error: "denied" }]);
+  t.strictSame(warnings, [{ image: "app:1", error: "denied" }]);
   clock.advance(WARNING_REST_MS);
   await pull("app:1");
   t.equal(warnings.length, 2);

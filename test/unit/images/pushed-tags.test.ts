@@ -60,15 +60,19 @@ async function manager(t: Test) {
 t.test("a pushed tag goes when services are done with its image", async t => {
   const { push, use, sweep, inUse } = await manager(t);
   await push();
-  t.same(await sweep(), [TAG], "a plan may have offered it, and its release is still to come");
+  t.strictSame(
+    await sweep(),
+    [TAG],
+    "a plan may have offered it, and its release is still to come",
+  );
   await use();
   await push();
-  t.same(await sweep(), [TAG], "also after a second push");
+  t.strictSame(await sweep(), [TAG], "also after a second push");
   await use();
   inUse.add(ID);
-  t.same(await sweep(), [OWN], "the next sweep finds an image that a container has kept");
+  t.strictSame(await sweep(), [OWN], "the next sweep finds an image that a container has kept");
   inUse.clear();
-  t.same(await sweep(), []);
+  t.strictSame(await sweep(), []);
 });
 
 t.test("a tag that the manager had before the push stays", async t => {
@@ -76,7 +80,7 @@ t.test("a tag that the manager had before the push stays", async t => {
   tags.set(TAG, ID);
   await push();
   await use();
-  t.same(await sweep(), [TAG]);
+  t.strictSame(await sweep(), [TAG]);
 });
 
 t.test("a tag that has moved to another image stays", async t => {
@@ -84,9 +88,9 @@ t.test("a tag that has moved to another image stays", async t => {
   await push();
   await use();
   tags.set(TAG, "sha256:2");
-  t.same(await sweep(), [TAG]);
+  t.strictSame(await sweep(), [TAG]);
   tags.set(TAG, ID);
-  t.same(await sweep(), [TAG], "also if a build brings the same image again");
+  t.strictSame(await sweep(), [TAG], "also if a build brings the same image again");
 });
 
 t.test("a pushed image goes when the next push takes its only name", async t => {

@@ -67,10 +67,13 @@ t.test("the files of a project are images of the services that mount them", asyn
   const store = new MemoryStore();
   const row = aTask({ id: "t1", serviceId: "s1", nodeId: "w1" });
   store.put(...createService(aService({ id: "s1", spec })), { op: "create", table: "tasks", row });
-  t.same([...neededImages(store.view)], [mounted, filled]);
-  t.same([mayTake(store.view, filled, "w1"), mayTake(store.view, filled, "w2")], [true, false]);
+  t.strictSame([...neededImages(store.view)], [mounted, filled]);
+  t.strictSame(
+    [mayTake(store.view, filled, "w1"), mayTake(store.view, filled, "w2")],
+    [true, false],
+  );
   t.equal(imageInUse(store.view, "shop/a:swarmd-files"), mounted);
-  t.same(engineFeatures(readService(spec)), [], "they need no Engine with image mounts");
+  t.strictSame(engineFeatures(readService(spec)), [], "they need no Engine with image mounts");
 });
 
 t.test("a job with another image does not hide the base of the next one", async t => {
@@ -153,9 +156,9 @@ t.test("an image is needed while a task that no update has reached runs it", asy
     id: "web",
     fields: { spec, previousSpec: spec, specVersion: 3 },
   });
-  t.same([...neededImages(store.view)], [OTHER, IMAGE]);
+  t.strictSame([...neededImages(store.view)], [OTHER, IMAGE]);
   store.put({ op: "patch", table: "tasks", id: "t1", fields: { desiredState: "shutdown" } });
-  t.same([...neededImages(store.view)], [OTHER]);
+  t.strictSame([...neededImages(store.view)], [OTHER]);
 });
 
 t.test("the copy of a registry's image goes only to the nodes of its tasks", async t => {
@@ -178,7 +181,7 @@ t.test("the copy of a registry's image goes only to the nodes of its tasks", asy
   const copyOf = (one: string): string => `${copyNameOf(one)}@sha384:${"a".repeat(96)}`;
   const other = image.replace("shop", "blog");
   const names = [image, copyOf(image), other, copyOf(other)];
-  t.same(
+  t.strictSame(
     names.map(name => mayTake(store.view, name, "w1")),
     [true, true, false, false],
   );

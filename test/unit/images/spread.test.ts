@@ -47,11 +47,11 @@ t.test(
     t.teardown(() => stop.abort());
     void spreadImages({ store, clock, carrier, logger: silentLogger }, stop.signal);
     await elapse(clock, 1);
-    t.same(asked.sort(), ["fine", "refused"]);
+    t.strictSame(asked.sort(), ["fine", "refused"]);
     await elapse(clock, 2 * MS_PER_HOUR);
     asked.length = 0;
     await elapse(clock, MS_PER_HOUR);
-    t.same(
+    t.strictSame(
       ["fine", "refused"].map(id => asked.filter(one => one === id).length),
       [12, 1],
     );

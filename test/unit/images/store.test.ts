@@ -64,10 +64,10 @@ t.test("the best base has the most first layers", async t => {
   engine.json("GET /images/json", images);
   for (const image of images) engine.json(`GET /images/${image.Id}/json`, image);
   const best = (among: string[] | null) => store.bestBase(["a", "b", "c"], among, signal);
-  t.same(await best(null), { image: "two", count: 2 });
-  t.same(await best(["one", "gone"]), { image: "one", count: 1 });
+  t.strictSame(await best(null), { image: "two", count: 2 });
+  t.strictSame(await best(["one", "gone"]), { image: "one", count: 1 });
   t.equal(await best(["other"]), null);
-  t.same(await store.firstLayers("two", 2, signal), [null, null]);
+  t.strictSame(await store.firstLayers("two", 2, signal), [null, null]);
   await t.rejects(store.firstLayers("one", 3, signal), { code: "not_found" });
 });
 

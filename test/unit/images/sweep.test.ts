@@ -44,17 +44,17 @@ t.test("a node drops an image after a whole interval without need", async t => {
   await interval();
   needed = ["app:2-b"];
   await interval();
-  t.same(
+  t.strictSame(
     [...held],
     ["app:1-a", "app:2-b"],
     "an image that is not needed is kept for one more interval",
   );
   await interval();
-  t.same([...held], ["app:2-b"]);
-  t.same(freed, []);
+  t.strictSame([...held], ["app:2-b"]);
+  t.strictSame(freed, []);
   isManager = false;
   await interval();
-  t.same(freed, [[], []], "a demoted manager keeps no holds and no archives");
+  t.strictSame(freed, [[], []], "a demoted manager keeps no holds and no archives");
   stop.abort();
   await t.rejects(swept);
 });

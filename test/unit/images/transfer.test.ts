@@ -114,7 +114,7 @@ class FakeStore {
     this.onLoad();
     const call: Ask = docker => docker.loadImage(archive as NodeJS.ReadableStream);
     for await (const message of await this.#client.messages(call, signal)) {
-      t.same(message, { isWhole: true });
+      t.strictSame(message, { isWhole: true });
     }
     this.images.add(image);
   }
@@ -159,7 +159,7 @@ t.test("a node gets an image from the manager that has it, once for all tasks", 
     await manager(t, await FakeStore.start(t, IMAGE)),
   ];
   const taker = takerOf(own, without, holder);
-  t.same(await taker.holders(IMAGE, signal), [holder]);
+  t.strictSame(await taker.holders(IMAGE, signal), [holder]);
   await Promise.all([taker.take(IMAGE, signal), taker.take(IMAGE, signal)]);
   t.ok(own.images.has(IMAGE));
   await taker.take(IMAGE, signal);
@@ -237,11 +237,11 @@ t.test("an image that no manager has, and one for which there is no room", async
 
 t.test("a manager refuses images that are not for the node", async t => {
   const holder = await manager(t, await FakeStore.start(t, IMAGE), false);
-  t.same(await takerOf(await FakeStore.start(t), holder).holders(IMAGE, signal), []);
+  t.strictSame(await takerOf(await FakeStore.start(t), holder).holders(IMAGE, signal), []);
 });
 
 t.test("a manager says which images services need", async t => {
   const taker = takerOf(await FakeStore.start(t), await manager(t, await FakeStore.start(t)));
   const names = ["app:2-aaaaaaaaaaaa", "app:1-bbbbbbbbbbbb"];
-  t.same(await taker.needed(names, signal), ["app:2-aaaaaaaaaaaa"]);
+  t.strictSame(await taker.needed(names, signal), ["app:2-aaaaaaaaaaaa"]);
 });

@@ -94,7 +94,7 @@ t.test("alerts fire", { skip }, async t => {
 t.test("a histogram has cumulative buckets", async t => {
   const histogram = new Histogram([1, 2]);
   for (const value of [0.5, 1, 1.5, 9]) histogram.observe(value);
-  t.same(lines(exposition([histogram.family("h", "h")]), "h"), [
+  t.strictSame(lines(exposition([histogram.family("h", "h")]), "h"), [
     'h_bucket{le="1"} 2',
     'h_bucket{le="2"} 3',
     'h_bucket{le="+Inf"} 4',
@@ -130,7 +130,7 @@ t.test("metrics of the state have the names of swarm mode", async t => {
     store.put({ op: "create", table: "tasks", row });
   }
   const text = exposition(stateFamilies(store.view));
-  t.same(lines(text, "swarm_manager_nodes"), [
+  t.strictSame(lines(text, "swarm_manager_nodes"), [
     'swarm_manager_nodes{state="ready"} 1',
     'swarm_manager_nodes{state="down"} 1',
     'swarm_manager_nodes{state="unknown"} 0',
@@ -141,12 +141,12 @@ t.test("metrics of the state have the names of swarm mode", async t => {
   t.match(text, /^swarm_manager_services_total 2$/m);
   t.match(text, /^swarm_manager_secrets_total 0$/m);
   t.match(text, /^swarm_manager_configs_total 0$/m);
-  t.same(lines(text, "swarmd_service_tasks{"), [
+  t.strictSame(lines(text, "swarmd_service_tasks{"), [
     'swarmd_service_tasks{service="web",service_id="web",state="running"} 1',
     'swarmd_service_tasks{service="web",service_id="web",state="failed"} 1',
     'swarmd_service_tasks{service="agent",service_id="agent",state="running"} 1',
   ]);
-  t.same(lines(text, "swarmd_service_tasks_desired{"), [
+  t.strictSame(lines(text, "swarmd_service_tasks_desired{"), [
     'swarmd_service_tasks_desired{service="web",service_id="web"} 2',
     'swarmd_service_tasks_desired{service="agent",service_id="agent"} 1',
   ]);
@@ -184,7 +184,7 @@ t.test("a service whose tasks fail again and again lacks them all the time", asy
     const row = aTask({ id, ...place, desiredState, status: aStatus(state) });
     store.put({ op: "create", table: "tasks", row });
   }
-  t.same(lines(exposition(stateFamilies(store.view)), "swarmd_service_tasks_desired{"), [
+  t.strictSame(lines(exposition(stateFamilies(store.view)), "swarmd_service_tasks_desired{"), [
     'swarmd_service_tasks_desired{service="web",service_id="web"} 2',
   ]);
 });
@@ -266,7 +266,7 @@ t.test("a node without a cluster has no metrics of one", async t => {
       process: { residentBytes: 5, heapUsedBytes: 4, cpuSeconds: 3, startedAtSeconds: 2 },
     }),
   );
-  t.same(lines(text, "swarm_"), []);
+  t.strictSame(lines(text, "swarm_"), []);
   t.match(text, /^swarmd_event_loop_delay_seconds\{stat="p99"\} 0\.02$/m);
   t.match(text, /^process_resident_memory_bytes 5$/m);
 });
@@ -294,7 +294,7 @@ t.test("a manager records changes of the leader and the starts of tasks", async 
   record.tookSnapshot(2_000);
   t.match(exposition([record.snapshots.family("s", "s")]), /^s_sum 2$/m);
   const text = exposition([record.schedulingDelays.family("d", "d")]);
-  t.same(lines(text, "d_").slice(-2), ["d_sum 2", "d_count 1"]);
+  t.strictSame(lines(text, "d_").slice(-2), ["d_sum 2", "d_count 1"]);
 });
 
 t.test("an unhealthy node names the reasons", async t => {
@@ -306,9 +306,9 @@ t.test("an unhealthy node names the reasons", async t => {
     isServed: true,
     hasEngine: true,
   } as const;
-  t.same(healthOf(well), { healthy: true, engine: true, reasons: [] });
+  t.strictSame(healthOf(well), { healthy: true, engine: true, reasons: [] });
   const alone = healthOf({ ...well, hasEngine: false });
-  t.same(
+  t.strictSame(
     alone,
     { healthy: true, engine: false, reasons: [] },
     "a manager without an Engine counts as healthy",
@@ -317,7 +317,7 @@ t.test("an unhealthy node names the reasons", async t => {
     healthy: false,
     reasons: exactly([/Docker Engine .* does not answer/]),
   });
-  t.same(readinessOf(healthOf(well)), healthOf(well));
+  t.strictSame(readinessOf(healthOf(well)), healthOf(well));
   const reasons = (facts: object): string => healthOf({ ...well, ...facts }).reasons.join("|");
   t.match(reasons({ hasLeader: false }), /^no leader is known/);
   t.match(reasons({ isServed: false }), /^this node is not connected to a manager/);
@@ -330,7 +330,7 @@ t.test("an unhealthy node names the reasons", async t => {
 });
 
 t.test("addresses", async t => {
-  t.same(parseHttpAddress("[::1]:9"), { host: "::1", port: 9 });
+  t.strictSame(parseHttpAddress("[::1]:9"), { host: "::1", port: 9 });
   for (const bad of ["", "9323", "eth0:1", "1.2.3.4", "1.2.3.4:99999", ":1"]) {
     t.equal(parseHttpAddress(bad), null, bad);
   }

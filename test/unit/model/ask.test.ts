@@ -16,7 +16,7 @@ t.test("each node has its checked answer, or the reason why it has none", async 
     { kind: "usage" },
     never,
   );
-  t.same([...answers], [["up", { host: { cpus: 0, memoryBytes: 5 }, tasks: [] }]]);
+  t.strictSame([...answers], [["up", { host: { cpus: 0, memoryBytes: 5 }, tasks: [] }]]);
   t.match(Object.fromEntries(silent), { down: "no session", faulty: "its answer is invalid" });
 });
 
@@ -28,6 +28,6 @@ t.test("pages are joined, and endless ones are refused", async t => {
     },
   };
   const { answers, silent } = await askAll(carrier, ["up", "endless"], { kind: "images" }, never);
-  t.same([...answers], [["up", { images: ["a", "b"] }]]);
-  t.same([...silent], [["endless", "the node's response is too large"]]);
+  t.strictSame([...answers], [["up", { images: ["a", "b"] }]]);
+  t.strictSame([...silent], [["endless", "the node's response is too large"]]);
 });

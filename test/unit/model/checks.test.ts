@@ -31,7 +31,7 @@ t.test("checks by labels have the defaults of Kubernetes", async t => {
   };
   validateServiceLabels(labels);
   const usual = { intervalMs: 10_000, timeoutMs: 1_000, failures: 3, successes: 1, delayMs: 0 };
-  t.same(checksOf(labels), {
+  t.strictSame(checksOf(labels), {
     ready: {
       scheme: "http",
       port: 8080,
@@ -49,7 +49,7 @@ t.test("checks by labels have the defaults of Kubernetes", async t => {
       failures: 5,
     },
   });
-  t.same(checksOf({ other: "1" }), {});
+  t.strictSame(checksOf({ other: "1" }), {});
   t.notOk(sameTasks({ Labels: READY }, { Labels: labels }), "a changed check replaces the tasks");
   t.ok(sameTasks({ Labels: READY }, { Labels: { ...READY, other: "1" } }));
 });
@@ -109,11 +109,11 @@ t.test("the startup check comes first, and a failed check is named", async t => 
   const good: Tally = { isGood: true, inRow: 1, error: null };
   const bad: Tally = { isGood: false, inRow: 3, error: "refused" };
   const none: Tallies = { startup: NO_ANSWERS, ready: NO_ANSWERS, live: NO_ANSWERS };
-  t.same(dueKinds(checks, none), ["startup"]);
-  t.same(checkStatusOf(checks, none), { isReady: false, isLive: true, why: null });
+  t.strictSame(dueKinds(checks, none), ["startup"]);
+  t.strictSame(checkStatusOf(checks, none), { isReady: false, isLive: true, why: null });
   const started = { ...none, startup: good };
-  t.same(dueKinds(checks, started), ["ready", "live"]);
-  t.same(checkStatusOf(checks, { ...started, ready: good }), {
+  t.strictSame(dueKinds(checks, started), ["ready", "live"]);
+  t.strictSame(checkStatusOf(checks, { ...started, ready: good }), {
     isReady: true,
     isLive: true,
     why: null,
@@ -149,7 +149,7 @@ Local:
 fe800000000000000042acfffe110002 02 40 20 80     eth0
 fd000000000000000000000000000005 02 40 00 80     eth0
 `;
-  t.same(parseLocalAddresses(trie, v6), [
+  t.strictSame(parseLocalAddresses(trie, v6), [
     "127.0.0.1",
     "0000:0000:0000:0000:0000:0000:0000:0001",
     "10.9.9.9",

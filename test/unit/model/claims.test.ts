@@ -52,7 +52,7 @@ t.test("some settings give a service power over its hosts", async t => {
     [withLabels({ "swarmd.cgroup-parent": "/" }), "cgroup-parent=/"],
     [withLabels({ "swarmd.security-opt": "apparmor=firefox" }), "security-opt=apparmor=firefox"],
   ];
-  for (const [spec, power] of powers) t.same(powersOf(spec), [power]);
+  for (const [spec, power] of powers) t.strictSame(powersOf(spec), [power]);
 });
 
 t.test("what concerns the service alone gives no power", async t => {
@@ -82,7 +82,7 @@ t.test("what concerns the service alone gives no power", async t => {
       "swarmd.security-opt": "no-new-privileges;apparmor=docker-default",
     }),
   ];
-  for (const spec of harmless) t.same(powersOf(spec), []);
+  for (const spec of harmless) t.strictSame(powersOf(spec), []);
 });
 
 t.test("a service names objects of the cluster", async t => {
@@ -108,7 +108,7 @@ t.test("a service names objects of the cluster", async t => {
       },
     },
   };
-  t.same(
+  t.strictSame(
     claimsOf(spec).map(({ kind, name }) => `${kind} ${name}`),
     [
       `image ${image}`,

@@ -104,7 +104,7 @@ t.test("labels set options of docker run", async t => {
   for (const [name, value, expected] of cases) {
     const Labels = { [`swarmd.${name}`]: value };
     validateServiceLabels(Labels);
-    t.same(hostOptions(Labels), expected, `the options of ${name}=${value}`);
+    t.strictSame(hostOptions(Labels), expected, `the options of ${name}=${value}`);
     const spec = { Labels };
     const { HostConfig } = containerOf({ spec });
     t.match(HostConfig, expected, "the container gets the option");
@@ -116,7 +116,7 @@ t.test("security options by label are added to those of the API", async t => {
   const spec = { Labels: { "swarmd.security-opt": "apparmor=web" } };
   const container = { Privileges: { SELinuxContext: { Disable: true } } };
   const { HostConfig } = containerOf({ spec, container });
-  t.same(HostConfig["SecurityOpt"], ["label=disable", "apparmor=web"]);
+  t.strictSame(HostConfig["SecurityOpt"], ["label=disable", "apparmor=web"]);
 });
 
 t.test("a request for GPUs can be printed and read again", async t => {
@@ -138,7 +138,7 @@ t.test("a request for GPUs can be printed and read again", async t => {
   await assertProperty(
     fc.property(fc.array(request, { minLength: 1, maxLength: 3 }), requests => {
       const text = requests.map(gpuText).join(";");
-      t.same(hostOptions({ "swarmd.gpus": text }), { DeviceRequests: requests }, text);
+      t.strictSame(hostOptions({ "swarmd.gpus": text }), { DeviceRequests: requests }, text);
     }),
     { numRuns: 50 },
   );
@@ -175,7 +175,7 @@ t.test("invalid values are refused", async t => {
     const label = `swarmd.${name}`;
     const said = refusalOf(() => validateServiceLabels({ [label]: value }));
     t.match(said, `InvalidArgument: invalid value '${value}' of label ${label}: it must be`);
-    t.same(hostOptions({ [label]: value }), {}, "an invalid label in the state is ignored");
+    t.strictSame(hostOptions({ [label]: value }), {}, "an invalid label in the state is ignored");
   }
   t.match(
     refusalOf(() => validateServiceLabels({ "swarmd.devices": SERIAL })),
@@ -222,7 +222,7 @@ t.test("tasks go to hosts that have their devices", async t => {
     /^s\.1 w1 assigned/,
     "the task starts on the node that now has the device",
   );
-  t.same(readNodeDescription({ missing: [SERIAL, 7] }).missing, [SERIAL]);
+  t.strictSame(readNodeDescription({ missing: [SERIAL, 7] }).missing, [SERIAL]);
   t.notOk(
     "missing" in readNodeDescription({}),
     "the description of an older node has no list of missing things",
@@ -261,31 +261,31 @@ t.test("a host reports missing devices until they exist", async t => {
     hostRequirements(hostOptions(labels));
   await host.check(needs({ "swarmd.device": "/dev/null", "swarmd.runtime": "runc" }));
   await host.check(needs({ "swarmd.runtime": "io.containerd.runc.v2", "swarmd.gpus": "all" }));
-  t.same(told, []);
+  t.strictSame(told, []);
   const both = needs({ "swarmd.device": device, "swarmd.runtime": "crun" });
   await t.rejects(host.check(both), {
     code: "not_found",
     message: `${device}, runtime crun not found on this node`,
   });
-  t.same(
+  t.strictSame(
     told,
     [[device, "runtime crun"]],
     "the managers learn what is missing before the task fails",
   );
   writeFileSync(device, "");
   host.setRuntimes(["runc", "crun"]);
-  t.same(await host.missing(), []);
+  t.strictSame(await host.missing(), []);
 
   const gpus = needs({ "swarmd.gpus": "2;device=GPU-a", "swarmd.device": "vendor.com/net=nic0" });
-  t.same(gpus, ["vendor.com/net=nic0", "2 GPUs", "GPU GPU-a"]);
+  t.strictSame(gpus, ["vendor.com/net=nic0", "2 GPUs", "GPU GPU-a"]);
   await host.learn(gpus, new Error("no space left on device"));
-  t.same(await host.missing(), []);
+  t.strictSame(await host.missing(), []);
   await host.learn(gpus, new Error("nvidia-container-cli: device error: GPU-a: unknown device"));
-  t.same(await host.missing(), ["GPU GPU-a"]);
+  t.strictSame(await host.missing(), ["GPU GPU-a"]);
   await host.learn(gpus, new Error('could not select device driver "" with capabilities: [[gpu]]'));
-  t.same(await host.missing(), [...gpus].sort());
+  t.strictSame(await host.missing(), [...gpus].sort());
   host.engineStarted();
-  t.same(await host.missing(), [], "after a restart of the Engine nothing counts as missing");
+  t.strictSame(await host.missing(), [], "after a restart of the Engine nothing counts as missing");
 });
 
 t.test("hosts look for devices before a task needs them", async t => {
@@ -311,11 +311,11 @@ t.test("hosts look for devices before a task needs them", async t => {
   const args = { id: "a".repeat(25), spec, fallbackName: "", registryAuth: "", ref: "" };
   const plan = await rig.client.call("service.plan", args, never);
   const question = JSON.stringify({ kind: "requirements", names: [SERIAL] });
-  t.same(
+  t.strictSame(
     asked.sort(),
     ["silent", "w1", "w2"].map(id => `${id} ${question}`),
   );
-  t.same(plan.nodes.map(({ hostname }) => hostname).sort(), ["silent", "w1"]);
+  t.strictSame(plan.nodes.map(({ hostname }) => hostname).sort(), ["silent", "w1"]);
   t.match(
     plan.waiting.map(({ reason }) => reason),
     exactly([
@@ -325,7 +325,7 @@ t.test("hosts look for devices before a task needs them", async t => {
   );
   asked.length = 0;
   await create(rig, privileged("b", { "swarmd.shm-size": "1g" }));
-  t.same(asked, [], "without such options nothing is searched");
+  t.strictSame(asked, [], "without such options nothing is searched");
 });
 
 t.test("a task sees only the GPU that the scheduler gave to it", async t => {
@@ -340,12 +340,12 @@ t.test("a task sees only the GPU that the scheduler gave to it", async t => {
       container: { Env },
     });
   const asked = built({ "swarmd.gpus": "all" });
-  t.same(asked.HostConfig["DeviceRequests"], [{ ...GPU, Count: 0, DeviceIDs: ["GPU-a"] }]);
+  t.strictSame(asked.HostConfig["DeviceRequests"], [{ ...GPU, Count: 0, DeviceIDs: ["GPU-a"] }]);
   const plain = built({});
   t.notOk("DeviceRequests" in plain.HostConfig, "a task without GPUs asks for none");
   t.ok(plain.Env?.includes("NVIDIA_VISIBLE_DEVICES=GPU-a"));
   const own = built({}, ["NVIDIA_VISIBLE_DEVICES=none"]).Env ?? [];
-  t.same(
+  t.strictSame(
     own.filter(entry => entry.startsWith("NVIDIA")),
     ["NVIDIA_VISIBLE_DEVICES=none"],
   );
@@ -363,11 +363,11 @@ t.test("privileged options need a cluster that allows them", async t => {
   t.match(await refused(create(rig, spec)), told);
   await create(rig, privileged("a", { "swarmd.privileged": "false", "swarmd.ipc": "private" }));
   t.match(await refused(update(rig, "a", privileged("a", { "swarmd.ipc": "host" }))), /with ipc=h/);
-  t.same(await allow(true), { allowed: true, services: [] });
+  t.strictSame(await allow(true), { allowed: true, services: [] });
   await create(rig, spec);
   const services = [{ name: "agent", options: ["privileged", "pid=host"] }];
-  t.same(await allow(false), { allowed: false, services });
-  t.same(await rig.client.call("privileged.get", {}, never), { allowed: false, services });
+  t.strictSame(await allow(false), { allowed: false, services });
+  t.strictSame(await rig.client.call("privileged.get", {}, never), { allowed: false, services });
   await update(rig, "agent", { ...spec, Mode: { Replicated: { Replicas: 2 } } });
   const more = privileged("agent", { ...spec.Labels, "swarmd.ipc": "host" });
   t.match(
@@ -437,7 +437,7 @@ t.test("keys of compose files become labels", async t => {
       { "swarmd.runtime": "runc" },
     ],
   ];
-  for (const [service, expected] of cases) t.same(labelsOf(service), expected);
+  for (const [service, expected] of cases) t.strictSame(labelsOf(service), expected);
   const refusals: readonly (readonly [Record<string, unknown>, RegExp])[] = [
     [{ devices: ["ttyUSB0"] }, /service a: invalid devices "ttyUSB0": it must be a host device/],
     [reserved({ count: 1 }), /reservations.devices: capabilities must include gpu/],

@@ -25,5 +25,5 @@ t.test("pairs come back from their text", async t => {
   await t.resolves(assertProperty(comesBack));
   const Options = { a: 'x"y', b: "1,2" };
   const request = { Driver: "", Count: 1, DeviceIDs: [], Capabilities: [["gpu"]], Options };
-  t.same(parseGpus(gpuText(request)), { DeviceRequests: [request] });
+  t.strictSame(parseGpus(gpuText(request)), { DeviceRequests: [request] });
 });

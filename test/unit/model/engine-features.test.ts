@@ -161,7 +161,7 @@ t.test("a node refuses options that its Engine would ignore", async t => {
     code: "invalid_argument",
     message: "a volume's subpath needs Docker Engine 26, this node has 20.10.24",
   });
-  t.same(engine.requests, ["GET /version"], "the node creates no container");
+  t.strictSame(engine.requests, ["GET /version"], "the node creates no container");
 });
 
 t.test("a replaced Engine is asked for its version again", async t => {
@@ -236,7 +236,7 @@ t.test("a container made from an image of a task's container is not a task", asy
     { ...item, Id: "own", Names: ["/other/link", "/web.1.a"] },
   ]);
   const found = await executor.list(new AbortController().signal);
-  t.same(
+  t.strictSame(
     planOwnership(() => [], found).orphans.map(({ id }) => id),
     ["own"],
     "only the task's own container would be removed",

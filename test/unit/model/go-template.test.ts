@@ -43,7 +43,8 @@ function outcome(template: string): GoCase {
 }
 
 t.test("templates have the results and errors of Go", async t => {
-  for (const expected of CASES) t.same(outcome(expected.template), expected, expected.template);
+  for (const expected of CASES)
+    t.strictSame(outcome(expected.template), expected, expected.template);
 });
 
 t.test("executions are limited", async t => {

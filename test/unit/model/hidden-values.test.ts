@@ -12,13 +12,13 @@ const withEnv = (...Env: string[]): ServiceSpec => ({
 t.test("hidden values come back as the stored ones", async t => {
   const stored = withEnv("KEY=a=b\nc", "EMPTY=", "BARE", "TWICE=1", "TWICE=2");
   const shown = withoutValues(stored);
-  t.same(
+  t.strictSame(
     shown,
     withEnv("KEY=(hidden)", "EMPTY=(hidden)", "BARE", "TWICE=(hidden)", "TWICE=(hidden)"),
   );
-  t.same(withStoredValues(shown, stored), stored);
+  t.strictSame(withStoredValues(shown, stored), stored);
   const changed = withEnv("NEW=(hidden)", "TWICE=(hidden)", "KEY=other");
-  t.same(withStoredValues(changed, stored), withEnv("NEW=(hidden)", "TWICE=1", "KEY=other"));
+  t.strictSame(withStoredValues(changed, stored), withEnv("NEW=(hidden)", "TWICE=1", "KEY=other"));
 });
 
 t.test("a spec without variables stays as it is", async t => {
@@ -71,12 +71,12 @@ t.test("a password is hidden wherever a variable may have put it", async t => {
   const shown = withoutValues(WITH_PASSWORDS);
   t.notMatch(JSON.stringify(shown), /secret/);
   t.strictSame(withStoredValues(shown, WITH_PASSWORDS), WITH_PASSWORDS);
-  t.has(shown.Labels, {
+  t.hasStrict(shown.Labels, {
     "com.docker.stack.namespace": "shop",
     "swarmd.host": "shop.example.com",
     "swarmd.ready.interval": "5s",
   });
-  t.has(shown.TaskTemplate?.ContainerSpec, { Image: "redis:8", Healthcheck: { Retries: 3 } });
+  t.hasStrict(shown.TaskTemplate?.ContainerSpec, { Image: "redis:8", Healthcheck: { Retries: 3 } });
   t.equal(shown.TaskTemplate?.ContainerSpec?.Healthcheck?.Test?.[0], "CMD");
 });
 

@@ -2,8 +2,10 @@ import t from "tap";
 import { parseHostRoutes } from "../../../src/model/service/options/host-names.ts";
 
 t.test("names, ports and paths are read", async t => {
-  t.same(parseHostRoutes("shop.example.com"), [{ host: "shop.example.com", path: "", target: 80 }]);
-  t.same(parseHostRoutes("Shop.Example.com.:8080/api/, intranet"), [
+  t.strictSame(parseHostRoutes("shop.example.com"), [
+    { host: "shop.example.com", path: "", target: 80 },
+  ]);
+  t.strictSame(parseHostRoutes("Shop.Example.com.:8080/api/, intranet"), [
     { host: "shop.example.com", path: "/api", target: 8080 },
     { host: "intranet", path: "", target: 80 },
   ]);

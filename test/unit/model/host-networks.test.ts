@@ -23,9 +23,9 @@ swin0\t00FEFEA9\t00000000\t0001\t0\t0\t0\tFCFFFFFF\t0\t0\t0
 
 t.test("a host reports its networks without the default route", async t => {
   const routes = parseRouteTable(ROUTES);
-  t.same(routes, ["0.0.0.0/0", "128.0.0.0/1", "10.0.3.0/24", "169.254.254.0/30"]);
-  t.same(parseRouteTable(""), []);
-  t.same(hostNetworks([...routes, "10.0.3.7/24", "172.17.0.1/16", "junk"]), [
+  t.strictSame(routes, ["0.0.0.0/0", "128.0.0.0/1", "10.0.3.0/24", "169.254.254.0/30"]);
+  t.strictSame(parseRouteTable(""), []);
+  t.strictSame(hostNetworks([...routes, "10.0.3.7/24", "172.17.0.1/16", "junk"]), [
     "10.0.3.0/24",
     "172.17.0.0/16",
   ]);
@@ -36,8 +36,8 @@ t.test("a router with thousands of routes reports its networks", async t => {
   const parts = ["10.0.1.7/32", "10.0.1.0/25", "10.3.0.0/16"];
   const found = hostNetworks([...parts, ...routes]);
   t.equal(found.length, MAX_HOST_NETWORKS);
-  t.same(found.slice(0, 2), ["10.0.0.0/24", "10.0.1.0/24"]);
-  t.same(hostNetworks([...parts, "10.3.7.0/24"]), ["10.0.1.0/25", "10.3.0.0/16"]);
+  t.strictSame(found.slice(0, 2), ["10.0.0.0/24", "10.0.1.0/24"]);
+  t.strictSame(hostNetworks([...parts, "10.3.7.0/24"]), ["10.0.1.0/25", "10.3.0.0/16"]);
 });
 
 /** Returns the subnet of a new network in a cluster whose nodes use `networks`. */
@@ -76,8 +76,8 @@ t.test("a network gets a subnet that no host uses", async t => {
 });
 
 t.test("a new cluster whose host uses 10.0.0.0/8 has another pool", async t => {
-  t.same(choosePools(["10.0.0.0/16"]), ["10.0.0.0/8"]);
-  t.same(choosePools(["10.0.0.0/8"]), ["172.16.0.0/16", "100.64.0.0/10"]);
+  t.strictSame(choosePools(["10.0.0.0/16"]), ["10.0.0.0/8"]);
+  t.strictSame(choosePools(["10.0.0.0/8"]), ["172.16.0.0/16", "100.64.0.0/10"]);
 });
 
 t.test("an overlap is reported with a solution", async t => {
@@ -89,9 +89,9 @@ t.test("an overlap is reported with a solution", async t => {
     },
     { name: "db", ingress: false, subnets: [{ subnet: "10.1.0.0/24" }] },
   ];
-  t.same(clashesOf(networks, ["192.168.0.0/16"]), []);
+  t.strictSame(clashesOf(networks, ["192.168.0.0/16"]), []);
   const [clash, ...others] = clashesOf(networks, ["10.0.0.0/16"]);
-  t.same(others, []);
+  t.strictSame(others, []);
   if (clash === undefined) throw new Error("no clash found");
   t.match(
     clashText(clash),
@@ -114,7 +114,7 @@ t.test("some Engines do not answer for internal networks", async t => {
     "26.1.3",
     "x",
   ];
-  t.same(versions.filter(dropsDnsOnInternal), ["23.0.11", "25.0.5", "26.1.2"]);
+  t.strictSame(versions.filter(dropsDnsOnInternal), ["23.0.11", "25.0.5", "26.1.2"]);
 });
 
 t.test("the resolver file of a task", async t => {
@@ -131,17 +131,17 @@ t.test("the resolver file of a task", async t => {
   t.equal(new TextDecoder().decode(none.data), "nameserver 10.0.1.1\noptions ndots:0\n");
   t.equal(none.isWritable, false);
   const host = { search: ["home"], options: ["edns0", "ndots:2"] };
-  t.same(resolverSettings({}, host), { search: ["home"], options: ["edns0"] });
-  t.same(resolverSettings({ Search: ["."], Options: ["ndots:3"] }, host), {
+  t.strictSame(resolverSettings({}, host), { search: ["home"], options: ["edns0"] });
+  t.strictSame(resolverSettings({ Search: ["."], Options: ["ndots:3"] }, host), {
     search: [],
     options: [],
   });
 });
 
 t.test("the Engine does not get the option ndots, which would break service names", async t => {
-  t.same(withoutNdots([], []), []);
-  t.same(withoutNdots([], ["timeout:1"]), [], "the Engine adds the options of its host");
-  t.same(withoutNdots([], ["timeout:1", "ndots:2"]), ["timeout:1"]);
-  t.same(withoutNdots(["ndots:1"], ["timeout:1"]), ["attempts:2"]);
-  t.same(withoutNdots(["rotate"], ["ndots:2"]), ["rotate"]);
+  t.strictSame(withoutNdots([], []), []);
+  t.strictSame(withoutNdots([], ["timeout:1"]), [], "the Engine adds the options of its host");
+  t.strictSame(withoutNdots([], ["timeout:1", "ndots:2"]), ["timeout:1"]);
+  t.strictSame(withoutNdots(["ndots:1"], ["timeout:1"]), ["attempts:2"]);
+  t.strictSame(withoutNdots(["rotate"], ["ndots:2"]), ["rotate"]);
 });

@@ -69,7 +69,7 @@ for (const list of longLists()) {
       accepted += 1;
       const { entries, work } = largest;
       const tenth = await workOf({ ...request, entries: Math.ceil(entries / 10) }, stepsSoFar);
-      t.same(tooFast(work, tenth, "total"), [], JSON.stringify({ entries, ...rest }));
+      t.strictSame(tooFast(work, tenth, "total"), [], JSON.stringify({ entries, ...rest }));
     }
     t.ok(accepted > 0, "the entries of the test are valid");
   });
@@ -79,7 +79,7 @@ t.test("no step grows faster than the volumes that two services share", async t 
   const two = { list: KEPT_VOLUMES, replicas: 1, hasTemplates: false, services: 2, isShared: true };
   const large = await workOf({ ...two, entries: 400 }, stepsSoFar);
   const small = await workOf({ ...two, entries: 40 }, stepsSoFar);
-  t.same(typeof large === "string" ? [large] : tooFast(large, small, "longest"), []);
+  t.strictSame(typeof large === "string" ? [large] : tooFast(large, small, "longest"), []);
 });
 
 t.test("no step grows faster than the number of replicas or services with volumes", async t => {
@@ -93,7 +93,7 @@ t.test("no step grows faster than the number of replicas or services with volume
   for (const [name, requestOf] of shapes) {
     const large = await workOf(requestOf(100), stepsSoFar);
     const small = await workOf(requestOf(10), stepsSoFar);
-    t.same(typeof large === "string" ? [large] : tooFast(large, small, "longest"), [], name);
+    t.strictSame(typeof large === "string" ? [large] : tooFast(large, small, "longest"), [], name);
   }
 });
 
@@ -148,5 +148,5 @@ t.test("the work of a deployment grows linearly, with the checks of a user's key
       if (isAccepted) break;
     }
   }
-  t.same(faster, []);
+  t.strictSame(faster, []);
 });

@@ -75,7 +75,7 @@ t.test("invalid settings of nodes and of the swarm are refused", async t => {
   const node = (input: Json) => refusalOf(() => validateNodeSpec(input));
   t.equal(node({ Role: "boss", Availability: "active" }), 'invalid Role: "boss"');
   t.equal(node({ Role: "worker", Availability: "bogus" }), 'invalid Availability: "bogus"');
-  t.same(validateNodeSpec({ Role: "Manager", Availability: "DRAIN", Labels: { a: "b" } }), {
+  t.strictSame(validateNodeSpec({ Role: "Manager", Availability: "DRAIN", Labels: { a: "b" } }), {
     Role: "manager",
     Availability: "drain",
     Labels: { a: "b" },
@@ -108,7 +108,7 @@ t.test("invalid settings of nodes and of the swarm are refused", async t => {
 
 t.test("values have Go's formats", async t => {
   const floats = [0, 0.001, 0.0001, 0.00001, 1e-9, -1, 1.5, 999999, 1e6, -5e6, 1.25e30];
-  t.same(floats.map(goFloat), [
+  t.strictSame(floats.map(goFloat), [
     ...["0", "0.001", "0.0001", "1e-05", "1e-09", "-1", "1.5"],
     ...["999999", "1e+06", "-5e+06", "1.25e+30"],
   ]);

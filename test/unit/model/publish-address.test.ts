@@ -28,10 +28,10 @@ function at(Labels: Labels, port: number): readonly string[] {
 
 t.test("addresses for published ports", async t => {
   const parsed = parsePublishAddresses("127.0.0.1, 8443=10.77.0.9/24,8443=fd00::0:1,::1");
-  t.same(parsed?.general, ["127.0.0.1", "::1"]);
-  t.same(parsed?.byPort, new Map([[8_443, ["10.77.0.0/24", "fd00::1"]]]));
-  t.same(parsePublishAddresses("10.0.0.0/8,10.1.0.0/16,10.1.1.1")?.general, ["10.0.0.0/8"]);
-  t.same(parsePublishAddresses("10.1.1.1/32")?.general, ["10.1.1.1"]);
+  t.strictSame(parsed?.general, ["127.0.0.1", "::1"]);
+  t.strictSame(parsed?.byPort, new Map([[8_443, ["10.77.0.0/24", "fd00::1"]]]));
+  t.strictSame(parsePublishAddresses("10.0.0.0/8,10.1.0.0/16,10.1.1.1")?.general, ["10.0.0.0/8"]);
+  t.strictSame(parsePublishAddresses("10.1.1.1/32")?.general, ["10.1.1.1"]);
   for (const bad of [
     "",
     "host",
@@ -52,22 +52,22 @@ t.test("addresses for published ports", async t => {
     "more than 32 addresses are refused",
   );
   const labels = { "swarmd.publish.address": "127.0.0.1,8443=10.77.0.0/24" };
-  t.same(at(labels, 8_443), ["10.77.0.0/24"]);
-  t.same(at(labels, 80), ["127.0.0.1"]);
+  t.strictSame(at(labels, 8_443), ["10.77.0.0/24"]);
+  t.strictSame(at(labels, 80), ["127.0.0.1"]);
   const byTarget = { "swarmd.publish.address": "::1,:7=127.0.0.1,81=10.0.0.1,82=0.0.0.0,82=::" };
   t.strictSame(
     [0, 30_000, 81, 82].map(port => at(byTarget, port)),
     [["127.0.0.1"], ["127.0.0.1"], ["10.0.0.1"], []],
   );
-  t.same(at({}, 80), [], "without a label the port answers everywhere");
+  t.strictSame(at({}, 80), [], "without a label the port answers everywhere");
 });
 
 t.test("0.0.0.0 and :: are all addresses of their family, as for any server", async t => {
   const general = parsePublishAddresses("0.0.0.0,127.0.0.1,80=::")?.general;
-  t.same(general, ["0.0.0.0/0"]);
+  t.strictSame(general, ["0.0.0.0/0"]);
   const labels = { "swarmd.publish.address": "0.0.0.0,80=::" };
-  t.same(at(labels, 80), ["::/0"]);
-  t.same([...at(labels, 80), "10.0.0.1"].map(hostIpOf), ["::", "10.0.0.1"]);
+  t.strictSame(at(labels, 80), ["::/0"]);
+  t.strictSame([...at(labels, 80), "10.0.0.1"].map(hostIpOf), ["::", "10.0.0.1"]);
   const Ports = [{ TargetPort: 80, PublishedPort: 80, PublishMode: "host" as const }];
   const spec = { Name: "web", Labels: labels, EndpointSpec: { Ports } };
   t.doesNotThrow(() => validateOptions(spec), "ports with mode=host can have an address");
@@ -124,11 +124,11 @@ t.test("what the label cannot say about ports is refused", async t => {
     port: { TargetPort: 53, PublishedPort, Protocol },
   });
   const byPort = (...ports: ReturnType<typeof at>[]): unknown => [...addressesByPort(ports)];
-  t.same(byPort(at("", 80), at("127.0.0.1", 53), at("127.0.0.1", 53, "udp")), [
+  t.strictSame(byPort(at("", 80), at("127.0.0.1", 53), at("127.0.0.1", 53, "udp")), [
     [53, ["127.0.0.1"]],
   ]);
-  t.same(byPort(at("::1", 53), at("127.0.0.1", 53)), [[53, ["127.0.0.1", "::1"]]]);
-  t.same(
+  t.strictSame(byPort(at("::1", 53), at("127.0.0.1", 53)), [[53, ["127.0.0.1", "::1"]]]);
+  t.strictSame(
     byPort(at("0.0.0.0", 53), at("::", 53)),
     [[53, ["0.0.0.0", "::"]]],
     "the addresses 0.0.0.0 and :: mean everywhere",

@@ -42,11 +42,11 @@ t.test("no setting is missing, whatever the client left out", async t => {
   await assertProperty(
     fc.property(SPECS, spec => {
       const entries = Object.entries(readService(spec));
-      t.same(
+      t.strictSame(
         entries.map(([name]) => name),
         names,
       );
-      t.same(
+      t.strictSame(
         entries.filter(([, value]) => value === undefined),
         [],
       );

@@ -38,7 +38,7 @@ t.test("a spec that a client reads and sends back is not a change", async t => {
     .flatMap(part => stored(part) ?? []);
   t.ok(specs.length > 1_000, "most fields are valid");
   const changed = specs.filter(spec => !sameService(spec, stored(serviceSpecDto(spec)) ?? {}));
-  t.same(
+  t.strictSame(
     changed.slice(0, 5).map(spec => JSON.stringify(spec)),
     [],
   );

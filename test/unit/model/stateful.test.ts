@@ -86,15 +86,15 @@ t.test("volumes with global scope do not bind a slot to a node", async t => {
   const silence = async (): Promise<never> => {
     throw new SwarmError("deadline_exceeded", "a plugin hangs");
   };
-  t.same(
+  t.strictSame(
     await drivers.read({ Plugins: { Volume: ["local"] } }, silence),
     [],
     "without volume plugins the Engine is not asked",
   );
   const info = { Plugins: { Volume: ["local", "far:latest"] } };
   const globalVolumeDrivers = await drivers.read(info, answer);
-  t.same(globalVolumeDrivers, ["far:latest"]);
-  t.same(
+  t.strictSame(globalVolumeDrivers, ["far:latest"]);
+  t.strictSame(
     await drivers.read(info, silence),
     ["far:latest"],
     "if the Engine does not answer, its last answer counts",
@@ -108,10 +108,10 @@ t.test("volumes with global scope do not bind a slot to a node", async t => {
   const node = { ...aNode({ id: "n1" }), version: 1, createdAtMs: 0, updatedAtMs: 0 };
   const said = readNodeDescription({ ...node.description, globalVolumeDrivers });
   const service = { id: "db", spec: db({}, [mount, aVolume("data-{{.Task.Slot}}")]) };
-  t.same(
+  t.strictSame(
     volumesOn(service, 2, node),
     ["d2", "data-2"],
     "while the driver's scope is unknown, the volume counts as one of this node",
   );
-  t.same(volumesOn(service, 2, { ...node, description: said }), ["data-2"]);
+  t.strictSame(volumesOn(service, 2, { ...node, description: said }), ["data-2"]);
 });

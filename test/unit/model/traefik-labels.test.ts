@@ -33,8 +33,8 @@ t.test("names, paths, ports, TLS and redirects are understood", async t => {
     [`${HTTPS}.tls`]: "true",
     [`${HTTPS}.tls.certresolver`]: "le",
   };
-  t.same(routesOf(guide), ["shop.example.com -> http 8080"]);
-  t.same(
+  t.strictSame(routesOf(guide), ["shop.example.com -> http 8080"]);
+  t.strictSame(
     routesOf({
       ...ON,
       "traefik.http.routers.a.rule": "Host(`A.example`) && PathPrefix(`/api/`)",
@@ -47,8 +47,8 @@ t.test("names, paths, ports, TLS and redirects are understood", async t => {
     }),
     ["a.example/api -> h2c 9000"],
   );
-  t.same(routesOf({ ...ON, ...RULE }), ["shop.example.com -> http 80"]);
-  t.same(routesOf(RULE), [], "Traefik ignores it, too, in most clusters");
+  t.strictSame(routesOf({ ...ON, ...RULE }), ["shop.example.com -> http 80"]);
+  t.strictSame(routesOf(RULE), [], "Traefik ignores it, too, in most clusters");
 });
 
 t.test("a service with something unknown is not served, because that may protect it", async t => {
@@ -70,14 +70,14 @@ t.test("a service with something unknown is not served, because that may protect
     ],
     [{ [`${HTTPS}.service`]: "api@internal" }, "its service is not in the labels"],
   ] as const) {
-    t.same(routesOf({ ...labels, ...more }), [`shop.example.com: ${reason}`]);
+    t.strictSame(routesOf({ ...labels, ...more }), [`shop.example.com: ${reason}`]);
   }
   const admin = {
     "traefik.http.routers.admin.rule": "Host(`shop.example.com`) && PathPrefix(`/admin`)",
     "traefik.http.routers.admin.middlewares": "auth",
   };
   const reason = "swarmd does not support the middleware auth";
-  t.same(
+  t.strictSame(
     routesOf({ ...labels, ...admin }),
     [`shop.example.com: ${reason}`, `shop.example.com/admin: ${reason}`],
     "else the route of the whole site would open /admin",

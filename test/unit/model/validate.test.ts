@@ -402,12 +402,15 @@ t.test("wrong JSON types are refused with Go's texts", async t => {
 });
 
 t.test("a service is read as by moby", async t => {
-  t.same(create({ name: "web", tasktemplate: { CONTAINERSPEC: { image: "app", Bogus: 1 } } }), {
-    Name: "web",
-    TaskTemplate: { ContainerSpec: { Image: "app" } },
-    Mode: { Replicated: { Replicas: 1 } },
-  });
-  t.same(
+  t.strictSame(
+    create({ name: "web", tasktemplate: { CONTAINERSPEC: { image: "app", Bogus: 1 } } }),
+    {
+      Name: "web",
+      TaskTemplate: { ContainerSpec: { Image: "app" } },
+      Mode: { Replicated: { Replicas: 1 } },
+    },
+  );
+  t.strictSame(
     create(ports({ Protocol: "bogus", TargetPort: 80, PublishedPort: 7000 })).EndpointSpec,
     {
       Mode: "vip",
@@ -415,19 +418,23 @@ t.test("a service is read as by moby", async t => {
     },
     "an unknown protocol is tcp",
   );
-  t.same(create(service({ spec: { Mode: { ReplicatedJob: { MaxConcurrent: 2 } } } })).Mode, {
+  t.strictSame(create(service({ spec: { Mode: { ReplicatedJob: { MaxConcurrent: 2 } } } })).Mode, {
     ReplicatedJob: { MaxConcurrent: 2, TotalCompletions: 2 },
   });
-  t.same(create(service({ spec: { Mode: { Replicated: { Replicas: null } } } })).Mode, {
+  t.strictSame(create(service({ spec: { Mode: { Replicated: { Replicas: null } } } })).Mode, {
     Replicated: { Replicas: 1 },
   });
-  t.same(
+  t.strictSame(
     create(mounts({ Type: "VOLUME", Source: "{{.Task.Slot}}", Target: "/x" })).TaskTemplate
       ?.ContainerSpec?.Mounts,
     [{ Type: "volume", Source: "{{.Task.Slot}}", Target: "/x" }],
   );
   const credentials = create(service({ container: { PullOptions: { RegistryAuth: "x" } } }));
-  t.notHas(credentials.TaskTemplate?.ContainerSpec, { PullOptions: {} }, "not a client's to set");
+  t.notHasStrict(
+    credentials.TaskTemplate?.ContainerSpec,
+    { PullOptions: {} },
+    "not a client's to set",
+  );
 });
 
 t.test("keys such as __proto__ are harmless", async t => {
@@ -438,7 +445,7 @@ t.test("keys such as __proto__ are harmless", async t => {
   );
   const spec = create(input);
   t.equal(spec.Name, "web");
-  t.same(Object.keys(spec.Labels ?? {}), ["__proto__", "constructor", "toString"]);
+  t.strictSame(Object.keys(spec.Labels ?? {}), ["__proto__", "constructor", "toString"]);
   t.equal(Object.getPrototypeOf(spec.Labels), Object.prototype);
   t.equal(({} as Json)["bad"], undefined);
   t.equal(JSON.parse(JSON.stringify(spec)).Labels["toString"], "s");
@@ -497,8 +504,8 @@ t.test("secrets and configs have an order that does not depend on the client", a
   for (const Secrets of [sent, [...sent].reverse()]) {
     const ContainerSpec = { Image: "app:1", Secrets, Configs };
     const { TaskTemplate: task } = normalizeServiceSpec({ TaskTemplate: { ContainerSpec } });
-    t.same(task?.ContainerSpec?.Secrets, ordered);
-    t.same(
+    t.strictSame(task?.ContainerSpec?.Secrets, ordered);
+    t.strictSame(
       task?.ContainerSpec?.Configs?.map(config => config.ConfigName),
       ["c1", "c2"],
     );

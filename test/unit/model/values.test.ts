@@ -97,7 +97,7 @@ t.test("invalid constraints are refused with the texts of swarm mode", async t =
       text,
     );
   }
-  t.same(parseConstraints([" node.labels.x  !=  a b "]), [
+  t.strictSame(parseConstraints([" node.labels.x  !=  a b "]), [
     { key: "node.labels.x", operator: "!=", value: "a b" },
   ]);
 });
@@ -158,10 +158,10 @@ t.test("addresses have the format of RFC 5952", async t => {
 });
 
 t.test("sizes and durations", async t => {
-  t.same([0, 1023, 1024, 1.5 * GIB, 12.399 * GIB, 64 * GIB, 2 ** 52].map(formatBytes), [
+  t.strictSame([0, 1023, 1024, 1.5 * GIB, 12.399 * GIB, 64 * GIB, 2 ** 52].map(formatBytes), [
     ...["0 B", "1023 B", "1 KiB", "1.5 GiB", "12.3 GiB", "64 GiB", "4 PiB"],
   ]);
-  t.same([0, 1e9, 5e8, 1_500_600_000, 1e12].map(formatCpus), [
+  t.strictSame([0, 1e9, 5e8, 1_500_600_000, 1e12].map(formatCpus), [
     ...["0 CPUs", "1 CPU", "0.5 CPUs", "1.5 CPUs", "1000 CPUs"],
   ]);
   t.strictSame(

@@ -5,7 +5,7 @@ import { waitReason, waitReasonRows } from "../../../src/model/state/wait-reason
 t.test("the life of a task lists all reasons why it waits", async t => {
   const page = readFileSync("docs/design/task-life.md", "utf8");
   const shown = page.split("\n").filter(line => waitReasonRows().includes(line));
-  t.same(
+  t.strictSame(
     shown,
     waitReasonRows(),
     "copy the rows of waitReasonRows() into docs/design/task-life.md",

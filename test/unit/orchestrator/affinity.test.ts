@@ -42,7 +42,7 @@ t.test("running tasks follow a new rule, and the new ones start first", t => {
   const db = pool.nodesOf("db");
   pool.put("web", { replicas: 3, labels: { [APART]: "db" } });
   pool.rest(() => t.ok(pool.nodesOf("web").length >= 3));
-  t.same(pool.nodesOf("db"), db, "the service without the label stays");
+  t.strictSame(pool.nodesOf("db"), db, "the service without the label stays");
   t.notOk(pool.nodesOf("web").includes(db[0] ?? ""));
   t.equal(pool.nodesOf("web").length, 3);
   t.end();
@@ -53,17 +53,21 @@ t.test("a single task that must be alone stops before its successor starts", t =
   pool.put("cache");
   pool.put("web");
   pool.rest();
-  t.notSame(pool.nodesOf("web"), pool.nodesOf("cache"));
+  t.strictNotSame(pool.nodesOf("web"), pool.nodesOf("cache"));
   pool.put("web", { labels: { [NEAR]: "cache" } });
   pool.rest(() => t.ok(pool.sim.containers.size <= 2));
-  t.same(pool.nodesOf("web"), pool.nodesOf("cache"));
+  t.strictSame(pool.nodesOf("web"), pool.nodesOf("cache"));
   const [web] = pool.tasksOf("web");
   pool.put("cache", { image: "v2" });
   pool.rest();
-  t.same(pool.tasksOf("web"), [web], "the new task of the cache comes to the one that needs it");
+  t.strictSame(
+    pool.tasksOf("web"),
+    [web],
+    "the new task of the cache comes to the one that needs it",
+  );
   pool.sim.setNode(web?.nodeId ?? "", "ready", "drain");
   pool.rest();
-  t.same(pool.nodesOf("web"), pool.nodesOf("cache"));
+  t.strictSame(pool.nodesOf("web"), pool.nodesOf("cache"));
   t.end();
 });
 
@@ -97,7 +101,7 @@ t.test("no rule makes a task leave its data", t => {
   pool.rest();
   pool.put("db", { volume: "db", image: "v2", labels: { [NEAR]: "cache" } });
   pool.rest();
-  t.same(pool.nodesOf("db"), []);
+  t.strictSame(pool.nodesOf("db"), []);
   t.match(pool.waiting("db"), exactly([/waits for node n1.*no task of service cache/]));
   t.end();
 });
@@ -117,7 +121,7 @@ t.test("a task with a volume of its own is updated in its place", t => {
   pool.put("db", { ...settings, image: "v2" });
   pool.rest();
   t.equal(pool.service("db").updateStatus?.state, "completed");
-  t.same(pool.nodesOf("db"), before);
+  t.strictSame(pool.nodesOf("db"), before);
   t.end();
 });
 
@@ -138,8 +142,8 @@ t.test("a rule does not bind the services of another project", t => {
   pool.put("blog_db");
   pool.put("shop_db");
   pool.rest();
-  t.same(pool.nodesOf("blog_db"), ["n1"]);
-  t.same(pool.waiting("shop_db"), [
+  t.strictSame(pool.nodesOf("blog_db"), ["n1"]);
+  t.strictSame(pool.waiting("shop_db"), [
     "no suitable node (kept apart from service shop_web on 1 node)",
   ]);
   t.end();

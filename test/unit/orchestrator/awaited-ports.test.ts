@@ -32,9 +32,12 @@ t.test("a new task awaits the ports that it declares and the old one listens on"
     await cluster.up({ web: { ...web, image: "app:2" } }, exposing(exposed));
     return newest(cluster)?.awaitedPorts;
   };
-  t.same(await awaited(WEB, "443,9000-9003"), [80, 9001]);
-  t.same(await awaited({ startsFirst: true, labels: { "swarmd.host": "a.test:3000" } }), [3000]);
-  t.same(await awaited({ port: 8080 }), [80], "stop-first");
+  t.strictSame(await awaited(WEB, "443,9000-9003"), [80, 9001]);
+  t.strictSame(
+    await awaited({ startsFirst: true, labels: { "swarmd.host": "a.test:3000" } }),
+    [3000],
+  );
+  t.strictSame(await awaited({ port: 8080 }), [80], "stop-first");
   t.equal(await awaited({ ...WEB, labels: { "swarmd.ready": "tcp://:81" } }), undefined, "a check");
 });
 
@@ -48,7 +51,7 @@ t.test("a release that never listens fails, and the old task stays all the time"
   t.equal(releases.at(-1)?.state, "rolled back");
   t.match(JSON.stringify(releases.at(-1)), /does not listen on port 80,/);
   t.equal(cluster.store.view.table("tasks").get(old ?? "")?.desiredState, "running");
-  t.same(cluster.runs(), ["web app:1"]);
+  t.strictSame(cluster.runs(), ["web app:1"]);
 });
 
 t.test("a rollback waits too, but not for a port that its version never opened", async t => {
@@ -56,8 +59,8 @@ t.test("a rollback waits too, but not for a port that its version never opened",
   cluster.listening.set("app:2", [80, 443]);
   await cluster.up({ web: NEXT }, exposing("443"));
   await cluster.pass(15).rollBack();
-  t.same(newest(cluster)?.awaitedPorts, [80]);
-  t.same(cluster.pass(15).runs(), ["web app:1"]);
+  t.strictSame(newest(cluster)?.awaitedPorts, [80]);
+  t.strictSame(cluster.pass(15).runs(), ["web app:1"]);
 });
 
 t.test("a version that was replaced during its start may still open its ports", async t => {
@@ -75,16 +78,16 @@ t.test("exposed ports change no project of 0.3, and wait for its managers", asyn
   const cluster = await deployed();
   const label = () => cluster.store.view.serviceByName("shop_web")?.spec.Labels?.[EXPOSE_LABEL];
   const changes = async (web: ServiceForm, more = {}) => (await cluster.up({ web }, more)).changes;
-  t.same(await changes(WEB, exposing("3000")), []);
+  t.strictSame(await changes(WEB, exposing("3000")), []);
   await changes(NEXT, exposing("3000"));
   t.equal(label(), "3000");
-  t.same(await changes(NEXT), [], "a client of 0.3");
-  t.same(await changes(NEXT, exposing("")), ["web: exposed ports"]);
+  t.strictSame(await changes(NEXT), [], "a client of 0.3");
+  t.strictSame(await changes(NEXT, exposing("")), ["web: exposed ports"]);
 });
 
 t.test("managers take only ports from a node's report", async t => {
   const said = { ...aStatus("running"), listening: [80, "x", -1, 443] };
-  t.same(readTaskStatus("running", said).listening, [80, 443]);
+  t.strictSame(readTaskStatus("running", said).listening, [80, 443]);
 });
 
 t.test("an added replica awaits the ports of the others", async t => {
@@ -92,7 +95,7 @@ t.test("an added replica awaits the ports of the others", async t => {
   const Services = [{ ...projectSpec("web", WEB), Mode: { Replicated: { Replicas: 2 } } }];
   await cluster.up({}, { Services });
   t.match(newest(cluster), { slot: 2, awaitedPorts: exactly([80]) });
-  t.same(cluster.pass(10).runs(), ["web app:1", "web app:1"]);
+  t.strictSame(cluster.pass(10).runs(), ["web app:1", "web app:1"]);
 });
 
 t.test("so does its successor, if an update comes before it listens", async t => {

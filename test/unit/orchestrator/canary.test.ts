@@ -51,14 +51,14 @@ function images(sim: SimCluster): readonly string[] {
 t.test("repeating a deployment during its canary phase starts no second canary", async t => {
   const sim = inCanaryPhase(web("old", 2));
   for (const replicas of [2, 3, 3, 4]) update(sim, web("new", replicas));
-  t.same(images(sim), ["new", "old", "old", "old"]);
+  t.strictSame(images(sim), ["new", "old", "old", "old"]);
 });
 
 t.test("a new replica gets the new version if the old one cannot start any more", async t => {
   const Secrets = [{ SecretID: "removed", SecretName: "key", File: { Name: "key" } }];
   const sim = inCanaryPhase(web("old", 2, { Secrets }));
   update(sim, web("new", 3));
-  t.same(images(sim), ["new", "new", "old"]);
+  t.strictSame(images(sim), ["new", "new", "old"]);
 });
 
 t.test("the update goes on when its canary is ready again", async t => {
@@ -69,8 +69,8 @@ t.test("the update goes on when its canary is ready again", async t => {
   sim.store.put({ op: "taskStatus", id, status: { ...status, health: "notReady" } });
   sim.clock.advance(CANARY_MS);
   run(sim);
-  t.same(images(sim), ["new", "old"]);
+  t.strictSame(images(sim), ["new", "old"]);
   sim.store.put({ op: "taskStatus", id, status });
   run(sim);
-  t.same(images(sim), ["new", "new"]);
+  t.strictSame(images(sim), ["new", "new"]);
 });

@@ -111,7 +111,11 @@ t.test("each due time has one run, also after changes of the leader and its cloc
     }
     const { started } = scheduled;
     t.equal(new Set(started).size, started.length, "no due time has two runs");
-    t.same([...started].sort(), [...met].sort(), "each due time that a leader has met has a run");
+    t.strictSame(
+      [...started].sort(),
+      [...met].sort(),
+      "each due time that a leader has met has a run",
+    );
   });
   await assertProperty(property, { numRuns: 60 });
 });
@@ -157,7 +161,7 @@ t.test("a step from a number reaches to the end of the field, as in swarm-cronjo
     for (let ms = START_MS; all.length < 4; all.push(ms)) ms = times.next(ms) ?? Number.NaN;
     return all.map(iso);
   };
-  t.same(first("5/15 * * * *"), first("5-59/15 * * * *"));
+  t.strictSame(first("5/15 * * * *"), first("5-59/15 * * * *"));
 });
 
 t.test("a reader of schedules reads each one once", async t => {

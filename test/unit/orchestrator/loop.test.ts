@@ -207,7 +207,7 @@ t.test("a plan of independent changes is submitted all at once", async t => {
   };
   harness.start([planner]);
   await harness.until("all are there", () => harness.memory.view.table("nodes").size === 500);
-  t.same(asked, [0, 0, 0], "all three parts are written at the same time");
+  t.strictSame(asked, [0, 0, 0], "all three parts are written at the same time");
   await harness.stop();
 
   const refused = new Harness();
@@ -265,11 +265,11 @@ t.test("a running task is planned again only if something waits for it", async t
     const after = { ...before, status: aStatus(state) };
     return [...servicePlanner.keysOf({ table: "tasks", id: "t", before, after }, memory.view)];
   };
-  t.same(woken("plain", "running"), []);
-  t.same(woken("plain", "failed"), ["plain"]);
-  t.same(woken("updating", "running"), ["updating"]);
-  t.same(woken("beside", "running"), ["beside"]);
-  t.same(woken("gone", "running"), []);
+  t.strictSame(woken("plain", "running"), []);
+  t.strictSame(woken("plain", "failed"), ["plain"]);
+  t.strictSame(woken("updating", "running"), ["updating"]);
+  t.strictSame(woken("beside", "running"), ["beside"]);
+  t.strictSame(woken("gone", "running"), []);
 });
 
 t.test("small plans of many keys share a batch", async t => {
@@ -351,8 +351,8 @@ t.test("a planner learns when its time is up, and a slow plan is logged", async 
   };
   h.start([slow]);
   await h.until("it has planned", () => seen.length === 2);
-  t.same(seen, [false, true]);
-  t.same(h.warnings, [["a plan took long", { planner: "slow", key: "web", ms: 1_500 }]]);
+  t.strictSame(seen, [false, true]);
+  t.strictSame(h.warnings, [["a plan took long", { planner: "slow", key: "web", ms: 1_500 }]]);
   await h.stop();
 });
 
@@ -382,7 +382,7 @@ t.test("after a stall, planning pauses, also in the next term", async t => {
   await h.until("it has planned both keys", () => startsMs.length === 3);
   await h.stop();
   const fields = { planner: "slow", key: "first", service: "web", pauseMs: 45_000 };
-  t.has(logged, exactly([fields, fields]));
+  t.matchStrict(logged, exactly([fields, fields]));
   t.ok((startsMs[1] ?? 0) >= termMs + 45_000);
   t.equal(logged.length, 2, "one whole pause is enough");
 });
@@ -441,8 +441,8 @@ t.test("planners share a cache, which is reset when it cannot apply a commit", a
     await h.rest();
   }
   await h.stop();
-  t.same(seen, ["reset with 0 nodes", "good", "bad", "reset with 2 nodes"]);
-  t.same(planned, ["a all", "b all", "a good", "b good", "a all", "b all"]);
+  t.strictSame(seen, ["reset with 0 nodes", "good", "bad", "reset with 2 nodes"]);
+  t.strictSame(planned, ["a all", "b all", "a good", "b good", "a all", "b all"]);
 });
 
 t.test("with the scheduler, tasks get nodes, and leave a drained one", async t => {
@@ -465,5 +465,5 @@ t.test("with the scheduler, tasks get nodes, and leave a drained one", async t =
   h.memory.put({ op: "patch", table: "nodes", id: "n2", fields: { spec } });
   await h.until("all on the other", () => onNodes() === "n1,n1,n1,n1");
   await h.stop();
-  t.same(h.errors, []);
+  t.strictSame(h.errors, []);
 });

@@ -33,7 +33,7 @@ t.test("replicas leave a node without an Engine, and do not return to it", async
   failTasks(pool, "n1");
   pool.put("web", { replicas: 3 });
   pool.rest();
-  t.same(pool.nodesOf("web"), ["n2", "n2", "n2"]);
+  t.strictSame(pool.nodesOf("web"), ["n2", "n2", "n2"]);
 });
 
 t.test("an update of a global service passes over such a node", async t => {
@@ -48,7 +48,7 @@ t.test("an update of a global service passes over such a node", async t => {
   t.equal(pool.service("agent").updateStatus?.state, "completed");
   setEngine(pool, "n1", false);
   pool.rest();
-  t.same(pool.nodesOf("agent"), ["n1", "n2", "n3"]);
+  t.strictSame(pool.nodesOf("agent"), ["n1", "n2", "n3"]);
 });
 
 t.test("a task with a volume waits for the Engine, also without a label", async t => {
@@ -62,7 +62,7 @@ t.test("a task with a volume waits for the Engine, also without a label", async 
   t.match(pool.waiting("db"), exactly([`waits for node ${home} (its Engine does not answer)`]));
   setEngine(pool, home, false);
   pool.rest();
-  t.same(pool.nodesOf("db"), [home]);
+  t.strictSame(pool.nodesOf("db"), [home]);
 });
 
 t.test("an update that waits for the Engine with its data does not fail", async t => {

@@ -115,7 +115,7 @@ t.test("the end of a removed service's task wakes a new service of the same name
   };
   const after = { ...before, status: aStatus("shutdown") };
   const event = { table: "tasks", id: "t1", before, after } as const;
-  t.same([...servicePlanner.keysOf(event, store.view)], ["old", "new"]);
+  t.strictSame([...servicePlanner.keysOf(event, store.view)], ["old", "new"]);
   t.end();
 });
 
@@ -178,7 +178,7 @@ t.test("a new service need not wait for the address of a removed one on a lost h
   sim.removeService("old");
   sim.addService("new", spec);
   sim.settle();
-  t.same(sim.running("new"), [], "the old task has not ended");
+  t.strictSame(sim.running("new"), [], "the old task has not ended");
   sim.setNode(nodeId, "down", "active");
   rest(sim);
   t.match(

@@ -94,7 +94,7 @@ t.test("an update leaves at most `parallelism` slots without a running task", as
           sim.clock.advance(250);
         }
         rest(sim, 20);
-        t.same(new Set(imagesOf(sim, "web")), new Set(["b"]));
+        t.strictSame(new Set(imagesOf(sim, "web")), new Set(["b"]));
         t.equal(sim.running("web").length, replicas);
         const status = sim.store.view.table("services").get("web")?.updateStatus;
         t.match(status, { state: "completed", message: "update completed" });
@@ -162,7 +162,7 @@ t.test(
         t.fail(`${limit}, ${shape.join()}, seed ${seed}: too few slots run: ${fewest}`);
       (fewest === replicas ? kept : stopped).add(limit);
       rest(sim, 3);
-      t.same(
+      t.strictSame(
         new Set(imagesOf(sim, "web")),
         new Set(["b"]),
         `${limit}, ${shape.join()}, seed ${seed}: all tasks have the new image`,
@@ -187,7 +187,7 @@ t.test(
       ];
       await assertProperty(all, { numRuns: 8, examples });
     }
-    t.same([kept.size, stopped.size], [limits.length, limits.length]);
+    t.strictSame([kept.size, stopped.size], [limits.length, limits.length]);
   },
 );
 
@@ -240,9 +240,9 @@ t.test(
           }
           for (const node of ["n1", "n2", "n3"]) sim.setNode(node, "ready", "active");
           rest(sim);
-          t.same(imagesOf(sim, "web"), Array(replicas).fill(`v${image}`));
-          t.same(imagesOf(sim, "agent"), Array(3).fill(`v${image}`));
-          t.same(
+          t.strictSame(imagesOf(sim, "web"), Array(replicas).fill(`v${image}`));
+          t.strictSame(imagesOf(sim, "agent"), Array(3).fill(`v${image}`));
+          t.strictSame(
             sim
               .running("agent")
               .map(task => task.nodeId)
@@ -252,7 +252,7 @@ t.test(
           const left = [...sim.store.view.table("tasks").all()].filter(
             task => !isWanted(task.desiredState) && !isTerminal(task.status.state) && task.nodeId,
           );
-          t.same(left, [], "all tasks that were to stop have stopped");
+          t.strictSame(left, [], "all tasks that were to stop have stopped");
         },
       ),
       { numRuns: 40 },
@@ -348,10 +348,10 @@ t.test("a rollback gives the service the virtual address that its label asks for
   const fields = { allocated: false };
   sim.store.put({ op: "patch", table: "services", id: "web", fields });
   rest(sim, 5);
-  t.same([imagesOf(sim, "web"), vips()], [["v2"], ["10.4.0.8/24"]]);
+  t.strictSame([imagesOf(sim, "web"), vips()], [["v2"], ["10.4.0.8/24"]]);
   sim.failOne();
   rest(sim, 10);
-  t.same([imagesOf(sim, "web"), vips()], [["v1"], ["10.4.0.7/24"]]);
+  t.strictSame([imagesOf(sim, "web"), vips()], [["v1"], ["10.4.0.7/24"]]);
   t.end();
 });
 
@@ -410,7 +410,7 @@ t.test("scaling down removes a replica on a lost host before one that runs", t =
     sim.updateService("web", web(2));
     rest(sim, 8);
     const left = sim.running("web").filter(task => task.nodeId !== lost);
-    t.same(
+    t.strictSame(
       left.map(task => task.id).sort(),
       others.map(task => task.id).sort(),
       `with the restart condition ${Condition}`,

@@ -37,16 +37,16 @@ async function start({ sim: { store, clock } }: PoolCluster): Promise<readonly s
 
 t.test("a new node gets its share, one task at a time, and new tasks start first", async t => {
   const pool = grown(2, 3, { web: { replicas: 6 } });
-  t.same(await start(pool), ["web n1 n3", "web n2 n3"]);
+  t.strictSame(await start(pool), ["web n1 n3", "web n2 n3"]);
   const counts = new Set<number>();
   pool.rest(() => {
     counts.add(pool.tasksOf("web").length);
     pool.sim.changeLeader();
   });
-  t.same([...counts].sort(), [6, 7]);
-  t.same(pool.nodesOf("web"), ["n1", "n1", "n2", "n2", "n3", "n3"]);
+  t.strictSame([...counts].sort(), [6, 7]);
+  t.strictSame(pool.nodesOf("web"), ["n1", "n1", "n2", "n2", "n3", "n3"]);
   t.equal(pool.service("web").updateStatus, null);
-  t.same(await start(pool), []);
+  t.strictSame(await start(pool), []);
 });
 
 t.test("the delay of updates lies between two moves", async t => {
@@ -70,7 +70,7 @@ t.test("single replicas move if they start first, and data never does", async t 
     db: { replicas: 2, volume: "db" },
     packed: { replicas: 2, labels: { "swarmd.placement.strategy": "binpack" } },
   });
-  t.same(await start(pool), ["a n1 n2", "b n1 n2"]);
+  t.strictSame(await start(pool), ["a n1 n2", "b n1 n2"]);
   const reasons = ["alone", "db", "packed", "a"].map(name =>
     reasonToSkip(pool.sim.store.view, pool.service(name)),
   );
@@ -97,7 +97,7 @@ t.test("if a new task fails, the other tasks stay", async t => {
   const [heir] = pool.sim.store.view.tasksOfNode("n2");
   pool.sim.store.put({ op: "taskStatus", id: heir?.id ?? "", status: aStatus("rejected") });
   pool.rest();
-  t.same(
+  t.strictSame(
     pool.tasksOf("web").map(({ id }) => id),
     before,
   );
@@ -109,8 +109,8 @@ t.test("a move ends if its node no longer takes tasks", async t => {
   await start(pool);
   pool.sim.setNode("n2", "ready", "pause");
   pool.rest();
-  t.same(pool.nodesOf("web"), ["n1", "n1"]);
-  t.same(pool.waiting("web"), []);
+  t.strictSame(pool.nodesOf("web"), ["n1", "n1"]);
+  t.strictSame(pool.waiting("web"), []);
 });
 
 t.test("an update that begins meanwhile replaces all tasks", async t => {
@@ -120,7 +120,7 @@ t.test("an update that begins meanwhile replaces all tasks", async t => {
   pool.put("web", { replicas: 4, image: "v2" });
   pool.rest();
   t.equal(pool.service("web").updateStatus?.state, "completed");
-  t.same(
+  t.strictSame(
     pool.tasksOf("web").map(({ specVersion }) => specVersion),
     [2, 2, 2, 2],
   );

@@ -38,20 +38,20 @@ t.test(
       const [home = ""] = pool.nodesOf("db");
       for (const id of ["n1", "n2"]) {
         become(pool, id, "pause");
-        t.notSame(handOverOf(view, id).waiting, []);
+        t.strictNotSame(handOverOf(view, id).waiting, []);
         let least = 2;
         pool.rest(() => {
           least = Math.min(least, pool.nodesOf("web").length);
         });
         t.equal(least, 2, `seed ${seed}: no replica is missing`);
         t.notOk(pool.nodesOf("web").includes(id));
-        t.same(handOverOf(view, id), { waiting: [], fault: "" });
+        t.strictSame(handOverOf(view, id), { waiting: [], fault: "" });
         become(pool, id, "drain");
         pool.rest();
-        t.same(pool.nodesOf("db"), id === home ? [] : [home]);
+        t.strictSame(pool.nodesOf("db"), id === home ? [] : [home]);
         become(pool, id, "active");
         pool.rest();
-        t.same(pool.nodesOf("db"), [home]);
+        t.strictSame(pool.nodesOf("db"), [home]);
       }
     }
   },
@@ -63,16 +63,16 @@ t.test("a replica without room elsewhere is not waited for", async t => {
   pool.rest();
   become(pool, "n1", "pause");
   pool.rest();
-  t.same(handOverOf(pool.sim.store.view, "n1"), { waiting: [], fault: "" });
+  t.strictSame(handOverOf(pool.sim.store.view, "n1"), { waiting: [], fault: "" });
   become(pool, "n1", "active");
   pool.rest();
-  t.same([...pool.nodesOf("big")].sort(), ["n1", "n2"]);
+  t.strictSame([...pool.nodesOf("big")].sort(), ["n1", "n2"]);
   const pending = pool.sim.store.view
     .tasksOfService("big")
     .filter(
       ({ status, desiredState }) => status.state === "pending" && desiredState !== "shutdown",
     );
-  t.same(pending, [], "its replacement is given up");
+  t.strictSame(pending, [], "its replacement is given up");
 });
 
 t.test("a replacement that fails stops the reboot, and the old task stays", async t => {
@@ -113,7 +113,7 @@ t.test(
       status: aStatus("failed"),
     });
     pool.sim.settle();
-    t.same(handOverOf(store.view, home), { waiting: [], fault: "" });
+    t.strictSame(handOverOf(store.view, home), { waiting: [], fault: "" });
   },
 );
 
@@ -124,13 +124,13 @@ t.test("a host that an interrupted reboot has left drained is a problem", async 
   become(pool, "n1", "drain");
   t.match(problems(), exactly([{ level: "warning", command: /^swarmd host reboot / }]));
   become(pool, "n1", "active");
-  t.same(problems(), []);
+  t.strictSame(problems(), []);
 });
 
 t.test("a reboot that is continued knows which services did not work before it", async t => {
   const turn = { availability: "active", boot: "1", broken: ["s1", "s2"] };
-  t.same(turnOf({ labels: { [REBOOT_LABEL]: turnText(turn) } }), turn);
-  t.same(turnOf({ labels: TURN }), { ...turn, broken: [] });
+  t.strictSame(turnOf({ labels: { [REBOOT_LABEL]: turnText(turn) } }), turn);
+  t.strictSame(turnOf({ labels: TURN }), { ...turn, broken: [] });
   t.equal(turnOf({ labels: { [REBOOT_LABEL]: "next week" } }), null);
 });
 

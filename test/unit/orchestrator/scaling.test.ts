@@ -124,15 +124,15 @@ t.test("a service that cannot follow its load is refused with the reason", t => 
 t.test("replicas come at once, and go after five quiet minutes", async t => {
   const rig = new Rig(t, WEB);
   rig.load = 1.08;
-  t.same(await rig.steps(3), [2], "close to the target");
+  t.strictSame(await rig.steps(3), [2], "close to the target");
   rig.load = 3.9;
-  t.same(await rig.steps(8), [6, 8]);
+  t.strictSame(await rig.steps(8), [6, 8]);
   t.equal(rig.pool.tasksOf("web").length, 8);
   t.equal(await rig.text(), "8 of 2..10: CPU at 49 %, target 50 %");
   rig.load = 0.2;
-  t.same(await rig.steps(QUIET_ROUNDS - 1), [8]);
+  t.strictSame(await rig.steps(QUIET_ROUNDS - 1), [8]);
   t.match(await rig.text(), /fewer after five quiet minutes$/);
-  t.same(await rig.steps(1), [2]);
+  t.strictSame(await rig.steps(1), [2]);
 });
 
 t.test("replicas that fail their check are scaled up, and never down", async t => {
@@ -141,43 +141,43 @@ t.test("replicas that fail their check are scaled up, and never down", async t =
   for (const { id, status } of rig.pool.tasksOf("web")) {
     rig.pool.sim.store.put({ op: "taskStatus", id, status: { ...status, health: "notReady" } });
   }
-  t.same(await rig.steps(QUIET_ROUNDS + 2), [3]);
+  t.strictSame(await rig.steps(QUIET_ROUNDS + 2), [3]);
   rig.load = 3;
-  t.same(await rig.steps(1), [6]);
+  t.strictSame(await rig.steps(1), [6]);
 });
 
 t.test("a start-up is not load", async t => {
   const rig = new Rig(t, WEB);
   Object.assign(rig, { load: 2, isStarting: true });
-  t.same(await rig.steps(6), [2]);
+  t.strictSame(await rig.steps(6), [2]);
   rig.isStarting = false;
-  t.same(await rig.steps(1), [4]);
+  t.strictSame(await rig.steps(1), [4]);
 });
 
 t.test("a new leader waits the five minutes again", async t => {
   const rig = new Rig(t, { ...WEB, replicas: 6 });
   await rig.rounds(QUIET_ROUNDS - 1);
   rig.lead();
-  t.same(await rig.steps(QUIET_ROUNDS), [6]);
-  t.same(await rig.steps(1), [2]);
+  t.strictSame(await rig.steps(QUIET_ROUNDS), [6]);
+  t.strictSame(await rig.steps(1), [2]);
 });
 
 t.test("silent nodes change nothing", async t => {
   const rig = new Rig(t, { ...WEB, replicas: 6 });
   rig.load = 3;
   rig.silent.add("n1");
-  t.same(await rig.steps(QUIET_ROUNDS + 2), [6]);
+  t.strictSame(await rig.steps(QUIET_ROUNDS + 2), [6]);
   t.match(await rig.text(), /CPU at 50 % \(4 measured\)/);
   rig.silent.add("n2").add("n3");
-  t.same(await rig.steps(QUIET_ROUNDS + 2), [6]);
+  t.strictSame(await rig.steps(QUIET_ROUNDS + 2), [6]);
   t.match(await rig.text(), /CPU not measured/);
 });
 
 t.test("replicas stop at the room of the cluster", async t => {
   const rig = new Rig(t, WEB, 1);
   rig.load = 9;
-  t.same(await rig.steps(6), [4]);
-  t.same(rig.pool.waiting("web"), []);
+  t.strictSame(await rig.steps(6), [4]);
+  t.strictSame(rig.pool.waiting("web"), []);
   t.match(await rig.text(), /no node has room for more$/);
 });
 
@@ -189,7 +189,7 @@ t.test("a deployment keeps the number, and no replica goes during its update", a
   rig.load = 0;
   const UpdateConfig = { Parallelism: 1, Delay: 150e9 };
   pool.put("web", { ...WEB, image: "v2", spec: { UpdateConfig } });
-  t.same(await rig.steps(QUIET_ROUNDS + 5), [4]);
+  t.strictSame(await rig.steps(QUIET_ROUNDS + 5), [4]);
   t.match(await rig.text(), /fewer after the update$/);
   const service = pool.service("web");
   t.equal(service.spec.Mode?.Replicated?.Replicas, 2);
@@ -198,23 +198,23 @@ t.test("a deployment keeps the number, and no replica goes during its update", a
   });
   const asked = { ...service.spec, Mode: { Replicated: { Replicas: 7 } } };
   t.match(replicasWarnings(service, asked), exactly([/change label swarmd.scale/]));
-  t.same(replicasWarnings(service, service.spec), []);
-  t.same(await rig.steps(3 * QUIET_ROUNDS), [4, 2]);
+  t.strictSame(replicasWarnings(service, service.spec), []);
+  t.strictSame(await rig.steps(3 * QUIET_ROUNDS), [4, 2]);
 });
 
 t.test("the label can come and go, and 0 stops the service", async t => {
   const rig = new Rig(t, { replicas: 5, cpus: 1 });
   rig.load = 2.5;
-  t.same(await rig.steps(3), [5]);
+  t.strictSame(await rig.steps(3), [5]);
   t.equal(rig.questions, 0, "no node is asked without a service that scales");
   rig.pool.put("web", { ...WEB, replicas: 1 });
-  t.same(await rig.steps(3), [5]);
+  t.strictSame(await rig.steps(3), [5]);
   t.ok(rig.questions > 0);
   rig.pool.put("web", { ...WEB, replicas: 0 });
-  t.same(await rig.steps(3), [0]);
-  t.same(rig.pool.tasksOf("web"), []);
+  t.strictSame(await rig.steps(3), [0]);
+  t.strictSame(rig.pool.tasksOf("web"), []);
   rig.pool.put("web", { replicas: 3, cpus: 1 });
-  t.same(await rig.steps(3), [3]);
+  t.strictSame(await rig.steps(3), [3]);
 });
 
 t.test("a companion shows the replicas of its main service", async t => {
@@ -231,7 +231,7 @@ t.test("a number that the tasks serve is a load, too", async t => {
   const metric = { "swarmd.scale.metric": "http://:80/queue", "swarmd.scale.metric.target": "20" };
   const rig = new Rig(t, { labels: { "swarmd.scale": "1..4", ...metric } });
   rig.load = 50;
-  t.same(await rig.steps(4), [3]);
+  t.strictSame(await rig.steps(4), [3]);
   t.equal(await rig.text(), "3 of 1..4: metric at 16.67, target 20");
 });
 

@@ -161,7 +161,7 @@ t.test("a disk that hangs is one problem, with all that follows from it", async 
   }));
   const facts = { nowMs: sim.clock.nowMs(), managers, sites: [], backups: [], certificates: [] };
   const problems = problemsOf(sim.store.view, facts);
-  t.same(
+  t.strictSame(
     problems.map(({ text }) => text),
     ["The disk of n1 takes no writes"],
   );

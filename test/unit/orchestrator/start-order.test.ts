@@ -20,7 +20,7 @@ import { aService, aStatus, createService } from "../../support/rows.ts";
 import { SimCluster } from "../../support/sim-cluster.ts";
 
 t.test("the label names services and conditions", async t => {
-  t.same(parseDependencies("db:healthy, migrate:completed,cache:optional,shop_log"), [
+  t.strictSame(parseDependencies("db:healthy, migrate:completed,cache:optional,shop_log"), [
     { name: "db", condition: "healthy", optional: false },
     { name: "migrate", condition: "completed", optional: false },
     { name: "cache", condition: "started", optional: true },
@@ -31,10 +31,13 @@ t.test("the label names services and conditions", async t => {
   }
   const name = fc.constantFrom("a", "b-1", "c.d", "e_f");
   const condition = fc.constantFrom("started", "healthy", "completed");
-  const dependency = fc.record({ name, condition, optional: fc.boolean() });
+  const dependency = fc.record(
+    { name, condition, optional: fc.boolean() },
+    { noNullPrototype: true },
+  );
   const all = fc.uniqueArray(dependency, { selector: one => one.name, minLength: 1 });
   await assertProperty(
-    fc.property(all, some => t.same(parseDependencies(formatDependencies(some)), some)),
+    fc.property(all, some => t.strictSame(parseDependencies(formatDependencies(some)), some)),
   );
 });
 
@@ -77,8 +80,8 @@ t.test("services that would wait for each other are refused", t => {
   );
   const circle = (spec: NamedSpec) => cycleThrough(store.view, { id: "new", spec });
   t.equal(circle(named("c", "log")), null);
-  t.same(circle(named("c", "log,a")), ["c", "a", "b", "c"]);
-  t.same(circle(named("c", "c")), ["c", "c"]);
+  t.strictSame(circle(named("c", "log,a")), ["c", "a", "b", "c"]);
+  t.strictSame(circle(named("c", "c")), ["c", "c"]);
   t.end();
 });
 
@@ -220,7 +223,7 @@ t.test("a drain stops a queue only after its worker has ended", async t => {
   shop.setNode("n1", "ready", "drain");
   t.match(shop.pass(60).runs().join(), "queue");
   shop.busy.clear();
-  t.same(shop.pass(5).runs(), []);
+  t.strictSame(shop.pass(5).runs(), []);
 });
 
 t.test("in a drain, a companion stays as long as its main task, and does not hold it", async t => {
@@ -235,7 +238,7 @@ t.test("in a drain, a companion stays as long as its main task, and does not hol
   t.match(shop.pass(60).runs().join(), "side");
   t.equal(shop.started.filter(image => image === "side:1").length, 1);
   shop.busy.clear();
-  t.same(shop.pass(5).runs(), []);
+  t.strictSame(shop.pass(5).runs(), []);
 });
 
 t.test("an update that starts first ends its old task while the next update waits", async t => {
@@ -247,5 +250,5 @@ t.test("an update that starts first ends its old task while the next update wait
   cluster.settle();
   cluster.busy.add("job:2");
   await up("job:2", { image: "web:3" });
-  t.same(cluster.pass(10).runs(), ["job job:2", "web web:2"]);
+  t.strictSame(cluster.pass(10).runs(), ["job job:2", "web web:2"]);
 });

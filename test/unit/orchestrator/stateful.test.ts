@@ -210,11 +210,11 @@ t.test("a large service is created in portions, so that no plan blocks the leade
   store.put(...createService(aService({ id: "s1", spec })));
   const portions = [1, 2, 3, 4].map(() => {
     const plan = servicePlanner.plan(store.view, "s1", { nowMs: 1, ids });
-    t.same(checkPlan(store.view, plan.changes), []);
+    t.strictSame(checkPlan(store.view, plan.changes), []);
     for (let at = 0; at < plan.changes.length; at += MAX_CHANGES_PER_TRANSACTION) {
       store.put(...plan.changes.slice(at, at + MAX_CHANGES_PER_TRANSACTION));
     }
     return plan.changes.length;
   });
-  t.same(portions, [2_000, 2_000, 1, 0]);
+  t.strictSame(portions, [2_000, 2_000, 1, 0]);
 });

@@ -28,7 +28,7 @@ t.test("a node is watched from its first message until it is down", async t => {
   const watch = new Watch(clock, nodeId => liveness.heardForMs(nodeId, clock.monoMs()));
   liveness.expect("n1", clock.monoMs());
   clock.advance(3_000);
-  t.same([watch.forMs(""), watch.forMs("n1")], [3_000, 0]);
+  t.strictSame([watch.forMs(""), watch.forMs("n1")], [3_000, 0]);
   liveness.heard("n1", clock.monoMs());
   clock.advance(1_000);
   liveness.restarts("n1", clock.monoMs());
@@ -36,7 +36,7 @@ t.test("a node is watched from its first message until it is down", async t => {
   liveness.heard("n1", clock.monoMs());
   t.equal(watch.forMs("n1"), 2_000, "containers outlast a restart of the daemon");
   clock.advance(graceMs);
-  t.same(liveness.expired(clock.monoMs()), ["n1"]);
+  t.strictSame(liveness.expired(clock.monoMs()), ["n1"]);
   t.equal(watch.forMs("n1"), 0);
 });
 
@@ -60,6 +60,6 @@ t.test("a break neither passes nor fails the release of a new service", async t 
       [...store.view.table("services").all()].map(
         service => releaseProgressOf(store.view, service, clock.nowMs(), () => watchedMs).state,
       );
-    t.same([...after(1_000), ...after(HOUR_MS)], ["waiting", afterwards], state);
+    t.strictSame([...after(1_000), ...after(HOUR_MS)], ["waiting", afterwards], state);
   }
 });

@@ -20,7 +20,7 @@ t.test("the output of ip and bridge is understood", async t => {
       linkinfo: { info_kind: "vxlan", info_data: { id: 4097, local: "10.77.0.3", port: 4789 } },
     },
   ];
-  t.same(parseLink(JSON.stringify(link)), {
+  t.strictSame(parseLink(JSON.stringify(link)), {
     vni: 4097,
     index: 3,
     localAddr: "10.77.0.3",
@@ -34,8 +34,8 @@ t.test("the output of ip and bridge is understood", async t => {
     "an interface that is down is ignored",
   );
   const uplink = { flags: ["UP"], addr_info: [{ local: "169.254.254.1" }, { local: "fe80::1" }] };
-  t.same([...parseAddresses(JSON.stringify([uplink]))], ["169.254.254.1", "fe80::1"]);
-  t.same(
+  t.strictSame([...parseAddresses(JSON.stringify([uplink]))], ["169.254.254.1", "fe80::1"]);
+  t.strictSame(
     parseAddresses(JSON.stringify([{ ...uplink, flags: [] }])),
     new Set(),
     "addresses of an interface that is down are ignored",
@@ -47,21 +47,21 @@ t.test("the output of ip and bridge is understood", async t => {
     { dst: "10.0.1.3", dev: "vabc", scope: "link" },
     { dst: "default", gateway: "169.254.254.1", dev: "up0" },
   ];
-  t.same(parseRoutes(JSON.stringify(routes)), new Map([["10.0.1.5", 2]]));
+  t.strictSame(parseRoutes(JSON.stringify(routes)), new Map([["10.0.1.5", 2]]));
   const neighbours = [
     { dst: hostGateway(2), lladdr: hostMac(2), state: ["PERMANENT"] },
     { dst: hostGateway(4), lladdr: hostMac(5), state: ["PERMANENT"] },
   ];
   const fdb = [2, 4, 5].map(index => ({ mac: hostMac(index), dst: `10.77.0.${index}` }));
   const known = parseNeighbours(JSON.stringify(neighbours), ["ipv4"]);
-  t.same(parseFdb(JSON.stringify(fdb), known), new Map([[2, "10.77.0.2"]]));
-  t.same(
+  t.strictSame(parseFdb(JSON.stringify(fdb), known), new Map([[2, "10.77.0.2"]]));
+  t.strictSame(
     parseNeighbours(JSON.stringify(neighbours), ["ipv4", "ipv6"]),
     new Set(),
     "the network's neighbour is missing",
   );
   const both = [...neighbours, { dst: hostGateway(2, "ipv6"), lladdr: hostMac(2) }];
-  t.same(parseNeighbours(JSON.stringify(both), ["ipv4", "ipv6"]), new Set([2]));
+  t.strictSame(parseNeighbours(JSON.stringify(both), ["ipv4", "ipv6"]), new Set([2]));
 });
 
 t.test("the output of several ip commands is separated", async t => {
@@ -77,7 +77,7 @@ t.test("the output of several ip commands is separated", async t => {
   ];
   const text = listings.map(listing => `${JSON.stringify(listing)}\n`).join("");
   t.equal(parseLink(text)?.vni, 4_097);
-  t.same(parseRoutes(text), new Map([["10.0.1.5", 2]]));
-  t.same(parseNeighbours(text, ["ipv4"]), new Set([2]));
-  t.same(parseVips(text), new Set(["10.0.1.1"]));
+  t.strictSame(parseRoutes(text), new Map([["10.0.1.5", 2]]));
+  t.strictSame(parseNeighbours(text, ["ipv4"]), new Set([2]));
+  t.strictSame(parseVips(text), new Set(["10.0.1.1"]));
 });

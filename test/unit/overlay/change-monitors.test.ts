@@ -35,11 +35,12 @@ const all = (count: number, answer: boolean): readonly boolean[] => Array(count)
 t.test("a namespace is read after its own changes only", async t => {
   const { open, inodes, ask } = world();
   inodes.set("b", 2);
-  for (const name of ["a", "b", HOST_NAMESPACE]) t.same(await ask(name, 3), [true, true, false]);
+  for (const name of ["a", "b", HOST_NAMESPACE])
+    t.strictSame(await ask(name, 3), [true, true, false]);
   for (const key of ["a 0", "a 12"]) {
     open.get(key)?.push(new Uint16Array(16));
-    t.same([await ask("b", 1), await ask(HOST_NAMESPACE, 1)], [[false], [false]]);
-    t.same(await ask("a", 3), [true, true, false], key);
+    t.strictSame([await ask("b", 1), await ask(HOST_NAMESPACE, 1)], [[false], [false]]);
+    t.strictSame(await ask("a", 3), [true, true, false], key);
   }
 });
 
@@ -50,18 +51,18 @@ t.test("rechecks read the host, and the networks in turn", async t => {
   for (const name of names) await ask(name, READS_AFTER_CHANGE);
   for (const spared of ["c", "b", "a"]) {
     monitors.recheck(2);
-    for (const name of names) t.same(await ask(name, 1), [name !== spared]);
+    for (const name of names) t.strictSame(await ask(name, 1), [name !== spared]);
   }
 });
 
 t.test("without a subscription, a namespace is always read", async t => {
   const { open, refused, monitors, ask } = world();
   refused.add("a 12");
-  for (const name of ["gone", "a"]) t.same(await ask(name, 6), all(6, true));
+  for (const name of ["gone", "a"]) t.strictSame(await ask(name, 6), all(6, true));
   t.equal(open.size, 0);
   refused.clear();
   monitors.recheckAll();
-  t.same(await ask("a", 3), [true, true, false]);
+  t.strictSame(await ask("a", 3), [true, true, false]);
   monitors.close();
   t.equal(open.size, 0);
 });
@@ -70,10 +71,10 @@ t.test("monitors do not hold a namespace that was replaced", async t => {
   const { open, inodes, monitors, ask } = world();
   await ask("a", READS_AFTER_CHANGE + 1);
   inodes.set("a", 7);
-  t.same(await ask("a", 1), [true]);
+  t.strictSame(await ask("a", 1), [true]);
   t.equal(open.size, 2);
   inodes.delete("a");
-  t.same(await ask("a", 1), [true]);
+  t.strictSame(await ask("a", 1), [true]);
   t.equal(open.size, 0);
   inodes.set("a", 8);
   await ask("a", 1);
@@ -93,7 +94,7 @@ t.test("monitors of a removed network end although no audit asks for it again", 
 t.test("an audit can read everything", async t => {
   const { monitors, ask } = world();
   await ask("a", READS_AFTER_CHANGE);
-  t.same(await ask("a", 1), [false]);
+  t.strictSame(await ask("a", 1), [false]);
   monitors.recheckAll();
-  t.same(await ask("a", 2), [true, false]);
+  t.strictSame(await ask("a", 2), [true, false]);
 });

@@ -102,7 +102,7 @@ for (const [tool, version] of [
       true,
       "an earlier error does not fail the next command",
     );
-    t.same(programs.done, ["first", "second", "third", "fourth"]);
+    t.strictSame(programs.done, ["first", "second", "third", "fourth"]);
     t.equal(programs.started.length, 1);
     t.equal(await pool.run("b", tool, "fifth"), true);
     t.equal(programs.started.length, 2, "each namespace has a program of its own");

@@ -53,7 +53,7 @@ t.test("more programs can run at the same time than there are shells", async t =
   const said = await Promise.all(
     numbers.map(i => commands.run(["sh", "-c", `echo ${i}; cat`], "")),
   );
-  t.same(
+  t.strictSame(
     said,
     numbers.map(i => `${i}\n`),
   );

@@ -129,19 +129,19 @@ t.test("names and numbers of hosts are unambiguous", async t => {
     "the address of the uplink belongs to no other host",
   );
   t.equal(containerMac("10.0.3.11"), "02:42:0a:00:03:0b");
-  t.same(halvesOf("fd00:1::/64"), ["fd00:1::/65", "fd00:1:0:0:8000::/65"]);
+  t.strictSame(halvesOf("fd00:1::/64"), ["fd00:1::/65", "fd00:1:0:0:8000::/65"]);
 });
 
 t.test(
   "slots contain exactly the wanted backends, and remaining ones keep their slots",
   async t => {
-    t.same(nextSlots(["a", "b", "c"], ["a", "c"]), ["a", "c"]);
-    t.same(
+    t.strictSame(nextSlots(["a", "b", "c"], ["a", "c"]), ["a", "c"]);
+    t.strictSame(
       nextSlots(["a", "b", "c"], ["b", "c"]),
       ["c", "b"],
       "the last backend takes the slot that is free",
     );
-    t.same(
+    t.strictSame(
       nextSlots(["a", "b"], ["b", "d"]),
       ["d", "b"],
       "a new backend takes the slot that is free",
@@ -150,7 +150,7 @@ t.test(
     await assertProperty(
       fc.property(names, names, (current, wanted) => {
         const next = nextSlots(current, wanted);
-        t.same([...next].sort(), [...wanted].sort());
+        t.strictSame([...next].sort(), [...wanted].sort());
         const changed = next.filter((one, i) => one !== current[i]).length;
         const gone = current.filter(one => !wanted.includes(one)).length;
         const fresh = wanted.filter(one => !current.includes(one)).length;
@@ -168,7 +168,7 @@ t.test("an address that two tasks have for a moment is used once", async t => {
   const own = host(SELF, 1, "192.0.2.1");
   const twice = ["t1", "t2"].map(taskId => endpoint("net", taskId));
   table.apply([own, network("net"), service("net", "s1", "10.0.1.202"), ...twice], true);
-  t.same(planNetwork(table, "net", FACTS)?.vips, new Map([["10.0.1.202", ["10.0.1.9"]]]));
+  t.strictSame(planNetwork(table, "net", FACTS)?.vips, new Map([["10.0.1.202", ["10.0.1.9"]]]));
 });
 
 /** A change of the tables, as from managers. */
@@ -257,7 +257,7 @@ for (const [ingress, dual] of [false, true].flatMap(a => [false, true].map(b => 
           if (plan === null) throw new Error("there is a plan");
           const scratch = new FakeKernel();
           scratch.apply(diffNetwork(nothingYet(plan.tunnel), plan, true).batch);
-          t.same(observed(kernel), observed(scratch));
+          t.strictSame(observed(kernel), observed(scratch));
           const again = diffNetwork(programmed ?? nothingYet(plan.tunnel), plan, false);
           if (programmed !== null)
             t.match(again.batch, { nft: "", ipAdd: exactly([]), ipDelete: exactly([]) });
@@ -277,10 +277,10 @@ t.test("a complete set replaces everything", async t => {
       old.apply([...base, ...complete], true);
       const fresh = new OverlayTable();
       fresh.apply([...base, ...complete], true);
-      t.same(old.snapshot(), fresh.snapshot());
+      t.strictSame(old.snapshot(), fresh.snapshot());
       const restored = new OverlayTable();
       restored.restore(fresh.snapshot());
-      t.same(
+      t.strictSame(
         restored.snapshot(),
         fresh.snapshot(),
         "tables read from the disk are equal to the saved ones",
@@ -307,7 +307,7 @@ t.test("the plan of a network", async t => {
   );
   const plan = planNetwork(table, "net", FACTS);
   t.match(plan?.tunnel, { vni: 4_097, index: 1, localAddr: "10.77.0.1", port: 4_789, mtu: 1_450 });
-  t.same(
+  t.strictSame(
     plan?.routes,
     new Map([
       ["10.0.1.5", 2],
@@ -315,12 +315,12 @@ t.test("the plan of a network", async t => {
     ]),
     "the network has a route to a task that starts",
   );
-  t.same(
+  t.strictSame(
     plan?.vips,
     new Map([["10.0.1.2", ["10.0.1.5", "10.0.1.7"]]]),
     "the virtual address does not lead to a task that starts",
   );
-  t.same(plan?.peers, new Map([[2, "10.77.0.2"]]));
+  t.strictSame(plan?.peers, new Map([[2, "10.77.0.2"]]));
 });
 
 t.test("a network's own MTU applies if packets between the hosts have room for it", async t => {
@@ -353,7 +353,7 @@ t.test("the ingress network is here only for published ports or containers", asy
     null,
     "a host that cannot publish ports has no plan for them",
   );
-  t.same(
+  t.strictSame(
     planNetwork(table, "net", FACTS)?.ports,
     new Map([["tcp . 8080", { target: 80, backends: ["10.0.1.9"], at: [] }]]),
   );
@@ -396,7 +396,7 @@ t.test("published ports of all protocols", async t => {
   const plan = planNetwork(table, "in", FACTS);
   if (plan === null) throw new Error("it has a plan");
   const { batch } = diffNetwork(nothingYet(plan.tunnel), plan, false);
-  t.same(batch.nft.split("\n"), [
+  t.strictSame(batch.nft.split("\n"), [
     "add chain ip swin n1",
     "flush chain ip swin n1",
     "add rule ip swin n1 meta mark set numgen random mod 1 " +
@@ -534,7 +534,10 @@ t.test("DNS messages", async t => {
   t.ok(cut.length <= 512);
   t.equal(cut[7], 30, "a truncated answer has as many addresses as fit");
   const next = { ...parsed, id: parsed.id + 1 };
-  t.notSame(encodeAnswer(next, { rcode: 0, ttlS: 1, records: many }, 512).slice(12), cut.slice(12));
+  t.strictNotSame(
+    encodeAnswer(next, { rcode: 0, ttlS: 1, records: many }, 512).slice(12),
+    cut.slice(12),
+  );
   const edns = parseQuery(query("web", TYPE.a, [0, 0, 41, 0x10, 0, 0, 0, 0, 0, 0, 0]));
   t.equal(edns?.maxUdpBytes, 1_232);
   t.equal(parseQuery(answer), null, "an answer is not taken for a question");
@@ -566,18 +569,22 @@ t.test("names of a network", async t => {
     if (answer === null) return null;
     return answer.records.map(record => ("addr" in record ? record.addr : record.name));
   };
-  t.same(ask("web"), ["10.0.1.2"]);
-  t.same(ask("front"), ["10.0.1.2"], "an alias has priority over a host name");
-  t.same(ask("db2"), ["10.0.1.6"], "a host name leads to its task");
-  t.same(ask("web.net"), ["10.0.1.2"], "a name can end with the name of its network");
-  t.same(ask("tasks.web"), ["10.0.1.5"], "`tasks.` lists only tasks that take connections");
-  t.same(ask("web.1.t2"), ["10.0.1.6"], "the name of a container leads to its task");
-  t.same(ask("web", TYPE.aaaa), [], "a known name without an IPv6 address has an empty answer");
-  t.same(ask("2.1.0.10.in-addr.arpa", TYPE.ptr), ["web.net"]);
-  t.same(ask("5.1.0.10.in-addr.arpa", TYPE.ptr), ["web.1.t1.net"]);
+  t.strictSame(ask("web"), ["10.0.1.2"]);
+  t.strictSame(ask("front"), ["10.0.1.2"], "an alias has priority over a host name");
+  t.strictSame(ask("db2"), ["10.0.1.6"], "a host name leads to its task");
+  t.strictSame(ask("web.net"), ["10.0.1.2"], "a name can end with the name of its network");
+  t.strictSame(ask("tasks.web"), ["10.0.1.5"], "`tasks.` lists only tasks that take connections");
+  t.strictSame(ask("web.1.t2"), ["10.0.1.6"], "the name of a container leads to its task");
+  t.strictSame(
+    ask("web", TYPE.aaaa),
+    [],
+    "a known name without an IPv6 address has an empty answer",
+  );
+  t.strictSame(ask("2.1.0.10.in-addr.arpa", TYPE.ptr), ["web.net"]);
+  t.strictSame(ask("5.1.0.10.in-addr.arpa", TYPE.ptr), ["web.1.t1.net"]);
   t.equal(ask("elsewhere"), null);
   table.apply([service("net", "s1", "")], false);
-  t.same(
+  t.strictSame(
     new NetworkNames(rows).lookUp("web", null)?.addrs,
     ["10.0.1.5"],
     "a service without a virtual address leads to its tasks",
@@ -602,10 +609,10 @@ t.test("standalone containers of other hosts have names, below all others", asyn
   const rows = table.network("net");
   const ask = (name: string, from: string) =>
     rows && new NetworkNames(rows, from).lookUp(name, null)?.addrs;
-  t.same(ask("tool", "n1"), ["10.0.1.5"]);
-  t.same(ask("web", "n1"), ["10.0.1.2"]);
+  t.strictSame(ask("tool", "n1"), ["10.0.1.5"]);
+  t.strictSame(ask("web", "n1"), ["10.0.1.2"]);
   t.equal(ask("cache", "n1"), undefined, "the host's own Engine answers");
-  t.same(ask("cache", "n3"), ["10.0.1.5", "10.0.1.6"]);
+  t.strictSame(ask("cache", "n3"), ["10.0.1.5", "10.0.1.6"]);
 });
 
 t.test("a name means the asker's own stack first, then a service, then an alias", async t => {
@@ -646,15 +653,19 @@ t.test("a name means the asker's own stack first, then a service, then an alias"
       "addr" in record ? record.addr : "",
     );
   const [shop, wiki, plain] = ["10.0.1.9", "10.0.1.10", "10.0.1.99"];
-  t.same(ask(shop, "db"), ["10.0.2.2"]);
-  t.same(ask(shop, "tasks.db"), ["10.0.2.9"]);
-  t.same(ask(shop, "db.edge"), ["10.0.1.4"], "the name of a network chooses that one");
-  t.same(ask(shop, "web"), ["10.0.1.5"], "also within one network");
-  t.same(ask(wiki, "web"), ["10.0.1.6"], "a name such as wiki_web stands for a stack");
-  t.same(ask(plain, "web")?.toSorted(), ["10.0.1.5", "10.0.1.6"], "others get all with the alias");
-  t.same(ask(shop, "api"), ["10.0.1.3"], "a service wins over an alias");
-  t.same(ask(shop, "mail"), ["10.0.2.3"], "and over a host name in an earlier network");
-  t.same(ask(shop, "cache"), ["10.0.1.2"]);
+  t.strictSame(ask(shop, "db"), ["10.0.2.2"]);
+  t.strictSame(ask(shop, "tasks.db"), ["10.0.2.9"]);
+  t.strictSame(ask(shop, "db.edge"), ["10.0.1.4"], "the name of a network chooses that one");
+  t.strictSame(ask(shop, "web"), ["10.0.1.5"], "also within one network");
+  t.strictSame(ask(wiki, "web"), ["10.0.1.6"], "a name such as wiki_web stands for a stack");
+  t.strictSame(
+    ask(plain, "web")?.toSorted(),
+    ["10.0.1.5", "10.0.1.6"],
+    "others get all with the alias",
+  );
+  t.strictSame(ask(shop, "api"), ["10.0.1.3"], "a service wins over an alias");
+  t.strictSame(ask(shop, "mail"), ["10.0.2.3"], "and over a host name in an earlier network");
+  t.strictSame(ask(shop, "cache"), ["10.0.1.2"]);
 });
 
 t.test("a task that is not healthy is found only while no other one is", async t => {
@@ -665,9 +676,9 @@ t.test("a task that is not healthy is found only while no other one is", async t
     return rows && new NetworkNames(rows).lookUp("tasks.web", null)?.addrs;
   };
   table.apply([network("net"), service("net", "s1", "10.0.1.2"), first], true);
-  t.same(ask(), ["10.0.1.5"]);
+  t.strictSame(ask(), ["10.0.1.5"]);
   table.apply([endpoint("net", "t2", { addr: "10.0.1.6" })], false);
-  t.same(ask(), ["10.0.1.6"]);
+  t.strictSame(ask(), ["10.0.1.6"]);
 });
 
 t.test("names of tasks that shut down", async t => {
@@ -688,23 +699,23 @@ t.test("names of tasks that shut down", async t => {
     const rows = table.network("net");
     return rows === undefined ? undefined : new NetworkNames(rows).lookUp(name, null)?.addrs;
   };
-  t.same(ask("tasks.web"), ["10.0.1.5"], "`tasks.` lists only tasks that take connections");
-  t.same(ask("web-2"), ["10.0.1.7"], "the host name leads to the newest task of the slot");
+  t.strictSame(ask("tasks.web"), ["10.0.1.5"], "`tasks.` lists only tasks that take connections");
+  t.strictSame(ask("web-2"), ["10.0.1.7"], "the host name leads to the newest task of the slot");
   table.apply([endpoint("net", "t1", { addr: "10.0.1.5", ...ending })], false);
-  t.same(
+  t.strictSame(
     ask("tasks.web"),
     ["10.0.1.5", "10.0.1.6"],
     "if all tasks are about to end, all are listed",
   );
-  t.same(ask("web"), ["10.0.1.2"]);
+  t.strictSame(ask("web"), ["10.0.1.2"]);
 
   table.apply([formerService("net", "s1", ["web", "front"])], false);
   for (const name of ["web", "tasks.web", "front", "tasks.front", "web.net"]) {
-    t.same(ask(name), ["10.0.1.5", "10.0.1.6"], `${name} while the tasks of the service end`);
+    t.strictSame(ask(name), ["10.0.1.5", "10.0.1.6"], `${name} while the tasks of the service end`);
   }
   table.apply([service("net", "s2", "10.0.1.3")], false);
-  t.same(ask("web"), ["10.0.1.3"], "a new service has the name at once");
-  t.same(ask("tasks.web"), []);
+  t.strictSame(ask("web"), ["10.0.1.3"], "a new service has the name at once");
+  t.strictSame(ask("tasks.web"), []);
   table.apply(
     ["t1", "t2", "t3"].map(id => ({ action: "remove", kind: "endpoint", id: `net/${id}` })),
     false,
@@ -742,7 +753,7 @@ t.test("names follow each change as if all of them were made anew", async t => {
         kept.update();
         const made = new NetworkNames(rows);
         for (const asked of [...names, "web.net", "elsewhere"]) {
-          t.same(
+          t.strictSame(
             kept.lookUp(asked, null)?.addrs?.toSorted(),
             made.lookUp(asked, null)?.addrs?.toSorted(),
             asked,
@@ -766,11 +777,11 @@ t.test("names on a network with IPv6", async t => {
     const records = resolve([new NetworkNames(rows)], { name, type })?.records ?? [];
     return records.map(record => ("addr" in record ? record.addr : record.name));
   };
-  t.same(ask("web", TYPE.a), ["10.0.1.2"]);
-  t.same(ask("web", TYPE.aaaa), ["fd00:1::2"]);
-  t.same(ask("web", TYPE.any), ["10.0.1.2", "fd00:1::2"]);
-  t.same(ask("tasks.web", TYPE.aaaa), ["fd00:1::5"]);
-  t.same(ask("web.1.t1", TYPE.aaaa), ["fd00:1::5"]);
+  t.strictSame(ask("web", TYPE.a), ["10.0.1.2"]);
+  t.strictSame(ask("web", TYPE.aaaa), ["fd00:1::2"]);
+  t.strictSame(ask("web", TYPE.any), ["10.0.1.2", "fd00:1::2"]);
+  t.strictSame(ask("tasks.web", TYPE.aaaa), ["fd00:1::5"]);
+  t.strictSame(ask("web.1.t1", TYPE.aaaa), ["fd00:1::5"]);
   const zeros = "0.".repeat(20);
   t.equal(reverseAddress(`5.0.0.0.${zeros}1.0.0.0.0.0.d.f.ip6.arpa`), "fd00:1::5");
   t.equal(
@@ -778,8 +789,8 @@ t.test("names on a network with IPv6", async t => {
     null,
     "an incomplete reverse name is refused",
   );
-  t.same(ask(`5.0.0.0.${zeros}1.0.0.0.0.0.d.f.ip6.arpa`, TYPE.ptr), ["web.1.t1.net"]);
-  t.same(ask(`2.0.0.0.${zeros}1.0.0.0.0.0.d.f.ip6.arpa`, TYPE.ptr), ["web.net"]);
+  t.strictSame(ask(`5.0.0.0.${zeros}1.0.0.0.0.0.d.f.ip6.arpa`, TYPE.ptr), ["web.1.t1.net"]);
+  t.strictSame(ask(`2.0.0.0.${zeros}1.0.0.0.0.0.d.f.ip6.arpa`, TYPE.ptr), ["web.net"]);
 });
 
 t.test("both families are planned, or IPv4 alone on hosts without IPv6", async t => {
@@ -796,9 +807,9 @@ t.test("both families are planned, or IPv4 alone on hosts without IPv6", async t
     true,
   );
   const plan = planNetwork(table, "net", FACTS);
-  t.same(plan?.families, ["ipv4", "ipv6"]);
-  t.same([...(plan?.routes.keys() ?? [])], ["10.0.1.5", "fd00:1::5", "fd00:1::6"]);
-  t.same(
+  t.strictSame(plan?.families, ["ipv4", "ipv6"]);
+  t.strictSame([...(plan?.routes.keys() ?? [])], ["10.0.1.5", "fd00:1::5", "fd00:1::6"]);
+  t.strictSame(
     plan?.vips,
     new Map([
       ["10.0.1.2", ["10.0.1.5"]],
@@ -813,18 +824,18 @@ t.test("both families are planned, or IPv4 alone on hosts without IPv6", async t
   const old: OverlayHost = { id: "n2", index: 2, addr: "10.77.0.2", publicKey: "" };
   table.apply([{ action: "update", kind: "host", item: old }], false);
   const there = planNetwork(table, "net", FACTS);
-  t.same(
+  t.strictSame(
     [...(there?.routes.keys() ?? [])],
     ["10.0.1.5"],
     "there is no IPv6 route to a host without IPv6",
   );
-  t.same(there?.vips.get("fd00:1::2"), []);
+  t.strictSame(there?.vips.get("fd00:1::2"), []);
   const without = planNetwork(table, "net", { ...FACTS, ipv6: false });
-  t.same(without?.families, ["ipv4"]);
-  t.same([...(without?.routes.keys() ?? [])], ["10.0.1.5"]);
-  t.same([...(without?.vips.keys() ?? [])], ["10.0.1.2"]);
+  t.strictSame(without?.families, ["ipv4"]);
+  t.strictSame([...(without?.routes.keys() ?? [])], ["10.0.1.5"]);
+  t.strictSame([...(without?.vips.keys() ?? [])], ["10.0.1.2"]);
   const small = { ...FACTS, underlay: { mtu: 1_329, hasAddr: true } };
-  t.same(
+  t.strictSame(
     planNetwork(table, "net", small)?.families,
     ["ipv4"],
     "IPv6 is left out, because the MTU is too small for it",
@@ -864,12 +875,12 @@ t.test("the encrypted mesh", async t => {
   const mesh = { mtu: 1_440, addrOf: meshAddr };
   const plan = planNetwork(table, "net", { ...FACTS, mesh });
   t.match(plan?.tunnel, { localAddr: "169.254.192.1", port: 4_790, mtu: 1_390 });
-  t.same(
+  t.strictSame(
     plan?.peers,
     new Map([[2, "169.254.192.2"]]),
     "tunnels lead only to hosts that can encrypt",
   );
-  t.same(plan?.routes, new Map([["10.0.1.5", 2]]));
+  t.strictSame(plan?.routes, new Map([["10.0.1.5", 2]]));
   t.equal(meshMtu(1_500, ["10.77.0.1"]), 1_440);
   t.equal(meshMtu(1_500, ["10.77.0.1", "fd00::1"]), 1_420);
 });

@@ -132,16 +132,16 @@ t.test("a network's name server", async t => {
     upstreamUdp.close();
   });
   const { port } = udp.address();
-  t.same([...(await askUdp(port, query("web"))).subarray(-4)], [10, 0, 1, 9]);
+  t.strictSame([...(await askUdp(port, query("web"))).subarray(-4)], [10, 0, 1, 9]);
   const other = await askUdp(port, query("example.com", 9));
-  t.same(
+  t.strictSame(
     [...other.subarray(-4)],
     [192, 0, 2, 9],
     "the answer of the other name server is passed on",
   );
   t.equal(other[1], 9, "the answer has the id of the question");
   const both = await askTcp(portOf(tcp), [query("web", 1), query("web", 2)]);
-  t.same(
+  t.strictSame(
     [both[3], both[both.length / 2 + 3]],
     [1, 2],
     "two questions on one connection get their answers",
@@ -153,7 +153,7 @@ t.test("a network's name server", async t => {
     RCODE.servFail,
     "a container of internal networks cannot ask other name servers",
   );
-  t.same([...(await askUdp(port, query("web"))).subarray(-4)], [10, 0, 1, 9]);
+  t.strictSame([...(await askUdp(port, query("web"))).subarray(-4)], [10, 0, 1, 9]);
 });
 
 t.test("tasks also get the names that only their Engine knows", async t => {
@@ -188,7 +188,7 @@ t.test("tasks also get the names that only their Engine knows", async t => {
   t.equal(await ask("plain"), "9 0 10.0.1.7");
   t.equal(await ask("example.com"), "9 0 192.0.2.9", "neither knows it, so others are asked");
   t.equal(await ask("example.com"), "9 0 192.0.2.9");
-  t.same(asked, ["plain /netns/one", "example.com /netns/one"]);
+  t.strictSame(asked, ["plain /netns/one", "example.com /netns/one"]);
   t.match(await ask("lost"), `9 ${RCODE.refused}`, "the program asks its next server");
   await clock.advance(1_000);
   await ask("example.com");
@@ -294,7 +294,7 @@ t.test("questions for silent name servers take no place from those for others", 
   );
   t.equal(await upstream.ask(query("x"), "udp", [HOST_SERVERS]), null, "too many wait already");
   const answer = await upstream.ask(query("x"), "udp", [HOME]);
-  t.same([...(answer ?? []).slice(-4)], [192, 0, 2, 1]);
+  t.strictSame([...(answer ?? []).slice(-4)], [192, 0, 2, 1]);
   silence.resolve([]);
   await Promise.all(waiting);
 });
@@ -323,22 +323,26 @@ const NO_IPV6 = !Object.values(networkInterfaces()).some(all =>
 t.test("an IPv6 name server can be written in any form", { skip: NO_IPV6 }, async t => {
   const { port } = await aNameServer(t, "::1", 0, address("192.0.2.1"));
   const answer = await newUpstream(port).ask(query("x"), "udp", ["0:0:0:0:0:0:0:1"]);
-  t.same([...(answer ?? []).slice(-4)], [192, 0, 2, 1]);
+  t.strictSame([...(answer ?? []).slice(-4)], [192, 0, 2, 1]);
 });
 
 t.test("the host's name servers are read again when they change", async t => {
   const clock = new VirtualClock();
   const path = join(t.testdir({}), "resolv.conf");
   const host = new HostResolver({ clock }, path);
-  t.same(await host.nameservers(), ["127.0.0.1"], "without resolv.conf, the host itself is asked");
+  t.strictSame(
+    await host.nameservers(),
+    ["127.0.0.1"],
+    "without resolv.conf, the host itself is asked",
+  );
   const text =
     "# a comment\nsearch corp.example\nnameserver 192.0.2.53\n nameserver\tfe80::1%eth0 \n";
   await writeFile(path, `${text}nameserver dns.example\n#nameserver 192.0.2.54\n`);
   await clock.advance(1_000);
-  t.same(await host.nameservers(), ["192.0.2.53", "fe80::1%eth0"]);
+  t.strictSame(await host.nameservers(), ["192.0.2.53", "fe80::1%eth0"]);
   await writeFile(path, "options edns0\n");
   await clock.advance(1_000);
-  t.same(
+  t.strictSame(
     await host.nameservers(),
     ["127.0.0.1"],
     "without an entry in resolv.conf, the host itself is asked",
@@ -349,7 +353,7 @@ t.test("questions that come together after the start get the host's DNS servers"
   const path = join(t.testdir({ "resolv.conf": "nameserver 192.0.2.53\n" }), "resolv.conf");
   const host = new HostResolver({ clock: new VirtualClock() }, path);
   const both = await Promise.all([host.nameservers(), host.nameservers()]);
-  t.same(both, [["192.0.2.53"], ["192.0.2.53"]]);
+  t.strictSame(both, [["192.0.2.53"], ["192.0.2.53"]]);
 });
 
 t.test("the last list of search domains counts, as for the host's own programs", async t => {
@@ -359,8 +363,8 @@ t.test("the last list of search domains counts, as for the host's own programs",
   });
   const searchIn = async (name: string): Promise<readonly string[]> =>
     (await engineSearchSettings(join(dir, "none.json"), join(dir, name))).search;
-  t.same(await searchIn("domain.conf"), ["home.test"]);
-  t.same(await searchIn("both.conf"), ["lan.test", "corp.test"]);
+  t.strictSame(await searchIn("domain.conf"), ["home.test"]);
+  t.strictSame(await searchIn("both.conf"), ["lan.test", "corp.test"]);
 });
 
 t.test("the Engine's own search domains win over those of the host", async t => {
@@ -370,7 +374,7 @@ t.test("the Engine's own search domains win over those of the host", async t => 
   });
   const host = join(dir, "resolv.conf");
   const both = await engineSearchSettings(join(dir, "daemon.json"), host);
-  t.same(both, { search: ["corp.test"], options: ["edns0"] });
+  t.strictSame(both, { search: ["corp.test"], options: ["edns0"] });
   const { search } = await engineSearchSettings(join(dir, "absent"), host);
-  t.same(search, ["home", "lan"]);
+  t.strictSame(search, ["home", "lan"]);
 });

@@ -89,11 +89,11 @@ t.test("the largest packet that passes is found to the byte", async t => {
         search.nextRound();
       }
       t.equal(search.reached, Math.min(limit, full));
-      t.same(search.sizes, []);
+      t.strictSame(search.sizes, []);
     }),
   );
   const blocked = new SizeSearch(1_422);
-  t.same(blocked.sizes, [64, 1_422]);
+  t.strictSame(blocked.sizes, [64, 1_422]);
   blocked.nextRound();
   t.match(
     blocked,
@@ -109,7 +109,7 @@ t.test("test packets", async t => {
   ] as const) {
     const bytes = encodeProbe(packet);
     t.equal(bytes.length, packet.kind === "probe" ? packet.size : 9);
-    t.same(decodeProbe(bytes), packet);
+    t.strictSame(decodeProbe(bytes), packet);
   }
   const cut = encodeProbe({ kind: "probe", index: 1, size: 100 }).subarray(0, 99);
   t.equal(decodeProbe(cut), null, "a packet that is shorter than it says is ignored");
@@ -120,7 +120,7 @@ t.test("test packets", async t => {
 
 t.test("each host probes the others", async t => {
   const plans = planProbes(SETUP);
-  t.same(
+  t.strictSame(
     plans.get("n2")?.others.map(({ nodeId }) => nodeId),
     ["n3", "n1"],
     "each host lists the others in the order of the ring",
@@ -129,8 +129,8 @@ t.test("each host probes the others", async t => {
 
 t.test("open connections are counted, without findings", async t => {
   const report = diagnose(SETUP, answersOf({}), []);
-  t.same(report.findings, []);
-  t.same(
+  t.strictSame(report.findings, []);
+  t.strictSame(
     report.ways.map(({ what, tried, open }) => [what, tried, open]),
     [
       ["control", 2, 2],
@@ -164,7 +164,11 @@ t.test(
     );
     t.match(elastic.findings[0]?.advice, /h2 itself does not have 10\.77\.0\.2: the network must/);
     const onlyAnswers = diagnose(SETUP, answersOf(lost), []);
-    t.same(onlyAnswers.findings, [], "if only the answers are lost, the other host reports it");
+    t.strictSame(
+      onlyAnswers.findings,
+      [],
+      "if only the answers are lost, the other host reports it",
+    );
     t.match(doctorText(oneWay), /FAIL VXLAN: 5 of 6 paths[\s\S]*h1 -> h2 \(VXLAN\)/);
   },
 );
@@ -204,7 +208,7 @@ t.test("faults that a host knows itself are findings", async t => {
   const { findings } = diagnose(SETUP, answersOf({ 2: { troubles } }), []);
   t.match(findings, exactly([{ what: "node", from: "h2", to: "", problem: troubles[0] }]));
   const { troubles: _none, ...ofOlderRelease } = probeOf(1);
-  t.same(decodeProbeReport(ofOlderRelease).troubles, []);
+  t.strictSame(decodeProbeReport(ofOlderRelease).troubles, []);
 });
 
 t.test("a host that does not take part is a single finding", async t => {
@@ -212,7 +216,7 @@ t.test("a host that does not take part is a single finding", async t => {
   answers.set("n3", { probe: "the node did not answer within 8000 ms", heard: null });
   const report = diagnose(SETUP, answers, []);
   t.match(report.findings, exactly([{ what: "node", from: "h3", to: "" }]));
-  t.same(
+  t.strictSame(
     report.hosts.map(({ probed }) => probed),
     [true, true, false],
   );
@@ -246,7 +250,7 @@ const REPORT: NetworkReport = {
 
 t.test("the state of a node is compared with the wanted one", async t => {
   const even = { sent: 7, programmed: 7 };
-  t.same(dataPathProblems(even, TOLD, REPORT), []);
+  t.strictSame(dataPathProblems(even, TOLD, REPORT), []);
   t.match(dataPathProblems(null, TOLD, "the node has no session"), exactly([/no session/]));
   t.match(dataPathProblems({ sent: 7, programmed: 5 }, TOLD, REPORT), exactly([/up to 5 of 7/]));
   const other = { ...TOLD, digest: "0", endpoints: 4 };
@@ -279,7 +283,7 @@ t.test("summaries depend on the rows, not on their order", async t => {
   }));
   const all = summarize([], rows);
   t.match(all, { services: 0, endpoints: 3, serving: 2 });
-  t.same(summarize([], [...rows].reverse()), all);
+  t.strictSame(summarize([], [...rows].reverse()), all);
   for (const row of rows) {
     const changed = rows.map(one => (one === row ? { ...one, addr: "10.0.9.9" } : one));
     t.not(summarize([], changed).digest, all.digest);
@@ -339,7 +343,7 @@ t.test("the API asks the nodes of a network", async t => {
   t.equal(reply.status, 200);
   const status = reply.body as NetworkStatus;
   t.equal(status.inStep, false);
-  t.same(
+  t.strictSame(
     status.nodes.map(({ hostname, problems }) => [hostname, problems.length]),
     [
       ["h1", 0],
@@ -347,7 +351,7 @@ t.test("the API asks the nodes of a network", async t => {
     ],
     "only nodes with tasks on the network are listed",
   );
-  t.same(asker.asked, [
+  t.strictSame(asker.asked, [
     ["n1", "network"],
     ["n3", "network"],
   ]);
@@ -376,7 +380,7 @@ t.test("the API probes all hosts in three phases", async t => {
     findings: exactly([{ problem: /was started without them/ }, { what: "node", from: "h4" }]),
   });
   const kinds = asker.asked.map(([, kind]) => kind);
-  t.same(
+  t.strictSame(
     kinds,
     [...kinds].sort((a, b) => phase(a) - phase(b)),
     "the steps of the examination follow each other",
@@ -394,7 +398,12 @@ t.test("a node that cannot answer names the reason", async t => {
   };
   const answers = new Answers(fail, { clock: new VirtualClock() });
   const ask = { id: "q1", questionJson: JSON.stringify({ kind: "probe-run" }) };
-  t.same(await answers.to(ask), { id: "q1", answerJson: "", error: "no nft" });
+  t.strictSame(await answers.to(ask), {
+    id: "q1",
+    answerJson: "",
+    error: "no nft",
+    errorCode: undefined,
+  });
   const broken = await answers.to({ id: "q2", questionJson: "{" });
   t.match(broken, { id: "q2", answerJson: "", error: /JSON/ });
 });
@@ -474,5 +483,5 @@ t.test("a probe that cannot be opened leaves nothing on the host", async t => {
   t.equal(ran.at(-1), removal);
   const alone = ran.splice(0);
   await Promise.all([open(), open()]);
-  t.same(ran, [...alone, ...alone], "two probes do not overlap");
+  t.strictSame(ran, [...alone, ...alone], "two probes do not overlap");
 });

@@ -161,11 +161,11 @@ t.test("clients of one server are one group, which is deleted at once", async t 
   flows.release({ name: "net", networkId: "net", families: ["ipv4"], judge });
   await flows.settled();
   const group = { address: "10.0.1.2", port: 53, serverPort: 53 };
-  t.same(seen, [
+  t.strictSame(seen, [
     { ...group, server: "10.0.1.7" },
     { ...group, server: "10.0.1.5" },
   ]);
-  t.same(commands.deleted, [
+  t.strictSame(commands.deleted, [
     "-f ipv4 -p udp --orig-dst 10.0.1.2 --orig-port-dst 53 --reply-src 10.0.1.7 --reply-port-src 53",
   ]);
 });
@@ -225,6 +225,6 @@ t.test("a search that is requested while the last one ends is not forgotten", as
     for (let step = 0; step < steps; step += 1) await Promise.resolve();
     search("second");
     await flows.settled();
-    t.same(names, ["first", "second"], `after ${steps} steps`);
+    t.strictSame(names, ["first", "second"], `after ${steps} steps`);
   }
 });

@@ -33,7 +33,7 @@ t.test("a suitable host is examined once", { skip }, async t => {
   const host = new Host();
   const probe = new HostProbe({ commands: host });
   const [first, second] = await Promise.all([probe.facts(), probe.facts()]);
-  t.same(first, FINE);
+  t.strictSame(first, FINE);
   t.equal(second, first);
   const { runs } = host;
   t.equal(await probe.facts(), first);
@@ -51,7 +51,7 @@ t.test("an unsuitable host is examined again", { skip }, async t => {
     const probe = new HostProbe({ commands: host });
     t.match(await probe.facts(), expected, program);
     host.missing.clear();
-    t.same(await probe.facts(), FINE);
+    t.strictSame(await probe.facts(), FINE);
   }
 });
 

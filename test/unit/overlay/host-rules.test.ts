@@ -124,7 +124,7 @@ t.test("a host that leaves keeps no rules", async t => {
   await program.remove();
   await program.sync();
   t.equal(nft.table, "");
-  t.same([...nft.filter, ...nft.filter6], []);
+  t.strictSame([...nft.filter, ...nft.filter6], []);
 });
 
 t.test("firewalld accepts packets of overlay networks while the host has some", async t => {
@@ -133,13 +133,13 @@ t.test("firewalld accepts packets of overlay networks while the host has some", 
   await program.sync();
   nft.zones = new Set(["docker0"]);
   await program.audit();
-  t.same([...nft.zones], ["docker0", "swin0"]);
+  t.strictSame([...nft.zones], ["docker0", "swin0"]);
   // The state after `firewall-cmd --reload`.
   nft.zones = new Set();
   await program.audit();
-  t.same([...nft.zones], ["swin0"]);
+  t.strictSame([...nft.zones], ["swin0"]);
   await program.remove();
-  t.same([...nft.zones], []);
+  t.strictSame([...nft.zones], []);
 });
 
 t.test("the Engine's firewall rules are missed after two audits", async t => {
@@ -149,11 +149,11 @@ t.test("the Engine's firewall rules are missed after two audits", async t => {
   publish(80);
   await program.sync();
   await program.audit();
-  t.same(program.warnings, []);
+  t.strictSame(program.warnings, []);
   // The state after `iptables -F`.
   nft.filter = ["-P FORWARD DROP", "-N DOCKER"];
   await program.audit();
-  t.same(
+  t.strictSame(
     program.warnings,
     [],
     "a missing chain of the Engine is not a warning yet, because the Engine may be restarting",
@@ -162,7 +162,7 @@ t.test("the Engine's firewall rules are missed after two audits", async t => {
   t.match(program.warnings, exactly([/iptables -F/]));
   nft.filter = [...engine];
   await program.audit();
-  t.same(program.warnings, []);
+  t.strictSame(program.warnings, []);
 });
 
 t.test("packets of published ports are accepted after the rules of users", async t => {
@@ -184,12 +184,12 @@ t.test("packets of published ports are accepted after the rules of users", async
   for (const [what, before, after] of cases) {
     nft.filter = [...head, ...before];
     await program.audit();
-    t.same(nft.filter, [...head, ...after], what);
+    t.strictSame(nft.filter, [...head, ...after], what);
     await program.audit();
-    t.same(nft.filter, [...head, ...after], `${what}: the second audit changes nothing`);
+    t.strictSame(nft.filter, [...head, ...after], `${what}: the second audit changes nothing`);
   }
   await program.remove();
-  t.same(nft.filter, head);
+  t.strictSame(nft.filter, head);
 });
 
 t.test("the Engine's firewall rules are missed also if their chains have gone", async t => {
@@ -203,11 +203,11 @@ t.test("the Engine's firewall rules are missed also if their chains have gone", 
   const engine = ["-P FORWARD DROP", "-N DOCKER", "-A FORWARD -j DOCKER-USER"];
   publish(80);
   await program.sync();
-  t.same(await warningsWith("-P FORWARD ACCEPT"), [], "an Engine need not use iptables");
-  t.same(await warningsWith(...engine), []);
+  t.strictSame(await warningsWith("-P FORWARD ACCEPT"), [], "an Engine need not use iptables");
+  t.strictSame(await warningsWith(...engine), []);
   // The state after `nft flush ruleset`.
   t.match(await warningsWith("-P FORWARD ACCEPT"), exactly([/Restart the Engine/]));
-  t.same(await warningsWith(...engine), []);
+  t.strictSame(await warningsWith(...engine), []);
 });
 
 t.test("a policy that cuts off the containers of an Engine with nftables is named", async t => {
@@ -221,6 +221,6 @@ t.test("a policy that cuts off the containers of an Engine with nftables is name
   publish(80);
   await program.sync();
   t.match(await warningsWith("-P FORWARD DROP"), exactly([/iptables -P FORWARD ACCEPT/]));
-  t.same(await warningsWith("-P FORWARD ACCEPT"), []);
-  t.same(await warningsWith("-P FORWARD DROP", "-A FORWARD -i docker+ -j ACCEPT"), []);
+  t.strictSame(await warningsWith("-P FORWARD ACCEPT"), []);
+  t.strictSame(await warningsWith("-P FORWARD DROP", "-A FORWARD -i docker+ -j ACCEPT"), []);
 });

@@ -67,15 +67,15 @@ t.test("addresses of both families are kept while a container has them", async t
   await w.leases.take("net", { family: "ipv6" });
   join4(w);
   await audits(w);
-  t.same(w.released, []);
+  t.strictSame(w.released, []);
   w.state.endpoints.delete("e");
   await audits(w);
-  t.same(
+  t.strictSame(
     w.released,
     ["row-ipv4", "row-ipv6"],
     "the addresses of a container that has disappeared are released",
   );
-  t.same(w.found, []);
+  t.strictSame(w.found, []);
 });
 
 t.test("an audit waits once for managers that do not answer, not for each address", async t => {
@@ -95,7 +95,7 @@ t.test("an audit waits once for managers that do not answer, not for each addres
   await w.leases.audit();
   w.clock.advance(IDLE_LEASE_MS);
   const audit = w.leases.audit();
-  t.same(asked, ["row-ipv4", "row-ipv6"]);
+  t.strictSame(asked, ["row-ipv4", "row-ipv6"]);
   for (const end of giveUp) end();
   await audit;
 });
@@ -104,20 +104,24 @@ t.test("a container does not get the name servers of a task that had its address
   const { state, leases } = await world(t);
   state.nameservers.set("net/10.4.0.7", ["192.0.2.53"]);
   t.equal(await leases.take("net", { family: "ipv4" }), "10.4.0.7/24");
-  t.same([...state.nameservers], []);
+  t.strictSame([...state.nameservers], []);
 });
 
 t.test("an unknown lease of this node is released", async t => {
   const w = await world(t);
   w.rows.push({ taskId: "lost", networkId: "net", addr: "10.4.0.9" });
   await w.leases.audit();
-  t.same(w.released, [], "an address is kept while the answer to its request may be under way");
+  t.strictSame(
+    w.released,
+    [],
+    "an address is kept while the answer to its request may be under way",
+  );
   w.clock.advance(IDLE_LEASE_MS - 1);
   await w.leases.audit();
-  t.same(w.released, []);
+  t.strictSame(w.released, []);
   w.clock.advance(1);
   await w.leases.audit();
-  t.same(w.released, ["lost"]);
+  t.strictSame(w.released, ["lost"]);
   t.match(
     w.found,
     exactly([/^net: 10\.4\.0\.9 was held for a container that is not here: it is released/]),
@@ -129,11 +133,11 @@ t.test("a lease stays with its container if the node lost its list of leases", a
   w.rows.push({ taskId: "lost", networkId: "net", addr: "10.4.0.7" });
   join4(w);
   await audits(w);
-  t.same([w.released, w.found], [[], []]);
-  t.same([...w.state.leases], [["net/10.4.0.7", "lost"]]);
+  t.strictSame([w.released, w.found], [[], []]);
+  t.strictSame([...w.state.leases], [["net/10.4.0.7", "lost"]]);
   w.state.endpoints.delete("e");
   await audits(w);
-  t.same(w.released, ["lost"]);
+  t.strictSame(w.released, ["lost"]);
 });
 
 t.test("a container whose lease is gone gets another, or is reported", async t => {
@@ -142,23 +146,23 @@ t.test("a container whose lease is gone gets another, or is reported", async t =
   join4(w);
   w.rows.length = 0;
   await audits(w);
-  t.same(w.rows, [{ taskId: "row-ipv4-again", networkId: "net", addr: "10.4.0.7" }]);
-  t.same([...w.state.leases.values()], ["row-ipv4-again"]);
+  t.strictSame(w.rows, [{ taskId: "row-ipv4-again", networkId: "net", addr: "10.4.0.7" }]);
+  t.strictSame([...w.state.leases.values()], ["row-ipv4-again"]);
   t.match(w.found, exactly([/10\.4\.0\.7 was not leased for its container: it is now/]));
   w.rows.length = 0;
   w.taken.add("10.4.0.7");
   await audits(w);
   t.match(w.found.at(-1), /10\.4\.0\.7 is not leased for its container: is somebody's/);
-  t.same(w.released, [], "an address that somebody else has is not released");
+  t.strictSame(w.released, [], "an address that somebody else has is not released");
 });
 
 t.test("an unused address is released when its network is to be removed", async t => {
   const w = await world(t);
   await w.leases.reserve("net");
   await w.leases.releaseSpare("net");
-  t.same(w.released, ["row-ipv4"]);
+  t.strictSame(w.released, ["row-ipv4"]);
   await w.leases.reserve("net");
   await w.leases.take("net", { family: "ipv4" });
   await w.leases.releaseSpare("net");
-  t.same(w.released, ["row-ipv4"], "the address of a container is kept");
+  t.strictSame(w.released, ["row-ipv4"], "the address of a container is kept");
 });

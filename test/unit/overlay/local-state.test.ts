@@ -21,14 +21,14 @@ t.test("the shared key of the tunnels survives a restart in memory only", async 
   const files = readdirSync(options.dir).map(name => readFileSync(join(options.dir, name), "utf8"));
   t.equal(files.length, 1);
   t.notOk(files.some(text => text.includes(mesh.psk) || text.includes(mesh.previousPsk)));
-  t.same(await (await LocalState.open(options)).loadTables(), { ...TABLES, mesh });
+  t.strictSame(await (await LocalState.open(options)).loadTables(), { ...TABLES, mesh });
   const rebooted = await LocalState.open({ ...options, memoryDir: join(dir, "none") });
-  t.same(
+  t.strictSame(
     await rebooted.loadTables(),
     TABLES,
     "after a reboot the keys are missing, until managers send them again",
   );
   const without = await LocalState.open({ ...options, memoryDir: null });
   await without.saveTables(() => ({ ...TABLES, mesh }));
-  t.same(await without.loadTables(), TABLES);
+  t.strictSame(await without.loadTables(), TABLES);
 });

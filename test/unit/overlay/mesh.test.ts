@@ -85,13 +85,13 @@ t.test("only differences are written to a device, because others lose packets", 
     return sorted.join("\n\n");
   };
   const both = configOf(n2, n3);
-  t.same(meshChanges(shown(both), both), { removed: [], added: "" });
-  t.same(meshChanges("[Interface]\n\n", both), { removed: [], added: both }, "a new device");
+  t.strictSame(meshChanges(shown(both), both), { removed: [], added: "" });
+  t.strictSame(meshChanges("[Interface]\n\n", both), { removed: [], added: both }, "a new device");
   const joined = meshChanges(shown(configOf(n2)), both);
-  t.same(joined.removed, []);
+  t.strictSame(joined.removed, []);
   t.match(joined.added, /^\[Peer\]\nPublicKey = h3g1A+=\n/);
   t.notMatch(joined.added, /Interface|h2g1/);
-  t.same(meshChanges(shown(both), configOf(n2)), { removed: [key("h3g1")], added: "" });
+  t.strictSame(meshChanges(shown(both), configOf(n2)), { removed: [key("h3g1")], added: "" });
   const moved = meshChanges(shown(both), configOf({ ...n2, addr: "10.77.0.9" }, n3));
   t.match(moved, {
     removed: exactly([]),
@@ -146,7 +146,7 @@ t.test("hosts of an earlier release are reached with their only key", async t =>
     meshConfig({ generation, privateKey: "secret", psk: "" }, "n1", hosts);
   t.match(config(1), /PublicKey = oldA+=/);
   t.notMatch(config(2), /Peer/);
-  t.same([...chooseRoutes(new Map(), [1, 2], "n1", hosts, () => false)], [[2, 1]]);
+  t.strictSame([...chooseRoutes(new Map(), [1, 2], "n1", hosts, () => false)], [[2, 1]]);
 });
 
 t.test("a node with a single key can join after a change of keys", async t => {
@@ -156,8 +156,8 @@ t.test("a node with a single key can join after a change of keys", async t => {
   const config = meshConfig({ generation: 2, privateKey: "s", psk: "p" }, "n1", hosts);
   t.notMatch(config, /oldA/, "the host without a key of this generation is not a peer");
   const ways = chooseRoutes(new Map(), [2], "n1", hosts, () => true);
-  t.same([...ways.keys()], [3], "there is no route to the host without a key");
-  t.same(
+  t.strictSame([...ways.keys()], [3], "there is no route to the host without a key");
+  t.strictSame(
     laggingHosts(ways, 2, "n1", hosts),
     [],
     "the rotation does not wait for the host without a key",
@@ -222,22 +222,22 @@ t.test("tunnels switch when both hosts have connected with the new keys", async 
     [3, 1],
   ]);
   const never = chooseRoutes(before, [1, 2], "n1", hosts, () => false);
-  t.same(never, before, "before both hosts have connected, the routes stay");
+  t.strictSame(never, before, "before both hosts have connected, the routes stay");
   const met = chooseRoutes(before, [1, 2], "n1", hosts, generation => generation === 2);
-  t.same(
+  t.strictSame(
     met,
     new Map([
       [2, 2],
       [3, 1],
     ]),
   );
-  t.same(routeLines(before, met, "169.254.192.1"), [
+  t.strictSame(routeLines(before, met, "169.254.192.1"), [
     "route replace 169.254.192.2/32 dev swg1 src 169.254.192.1",
   ]);
-  t.same(laggingHosts(met, 2, "n1", hosts), ["n3"]);
+  t.strictSame(laggingHosts(met, 2, "n1", hosts), ["n3"]);
   const fresh = chooseRoutes(new Map(), [1, 2], "n1", hosts, () => false);
   t.equal(fresh.get(2), 2, "a new route uses the newest generation");
-  t.same(
+  t.strictSame(
     parseHandshakes("k1\t1700000000\nk2\t0\n"),
     new Map([
       ["k1", 1_700_000_000],
@@ -278,7 +278,7 @@ t.test("only valid keys reach the commands", async t => {
   t.equal(taken?.meshKeys, undefined, "invalid keys are left out");
   const valid = { ...overlay, meshKeys: overlay.meshKeys.slice(2) };
   const other = decodeDescription(JSON.stringify({ hostname: "h", overlay: valid })).overlay;
-  t.same(other?.meshKeys, [{ generation: 2, publicKey: key("b") }]);
+  t.strictSame(other?.meshKeys, [{ generation: 2, publicKey: key("b") }]);
 });
 
 /** A node: the received data, its interfaces, and the peers of each interface. */
@@ -432,7 +432,7 @@ t.test("all tunnels work during a rotation, also with late messages", async t =>
     fc.property(fc.array(step, { minLength: 40, maxLength: 200 }), steps => {
       const world = new SimMesh(3);
       world.rest();
-      t.same(world.lost(), []);
+      t.strictSame(world.lost(), []);
       for (const [what, i, j] of steps) {
         const [a, b] = [world.nodes[i], world.nodes[j]];
         if (a === undefined || b === undefined) continue;
@@ -447,8 +447,8 @@ t.test("all tunnels work during a rotation, also with late messages", async t =>
       world.rest();
       const { generation } = world.mesh;
       t.ok(world.mesh.settled, "the rotation comes to an end");
-      for (const node of world.nodes) t.same([...node.ends], [generation]);
-      t.same(world.lost(), []);
+      for (const node of world.nodes) t.strictSame([...node.ends], [generation]);
+      t.strictSame(world.lost(), []);
     }),
     { numRuns: 300 },
   );
@@ -487,8 +487,12 @@ t.test("a full list of late hosts says that there may be more", async t => {
     store.put({ op: "create", table: "nodes", row: { ...node, description } }, SEALED_INGRESS);
     return meshLaggards(store.view, nextMesh(meshOf({}), "psk", 0)).map(({ id }) => id);
   };
-  t.same(late(away(MESH_LAGGING_MAX - 1)), [], "a node does not wait for hosts that are down");
-  t.same(
+  t.strictSame(
+    late(away(MESH_LAGGING_MAX - 1)),
+    [],
+    "a node does not wait for hosts that are down",
+  );
+  t.strictSame(
     late(away(MESH_LAGGING_MAX)),
     ["n1"],
     "a list that is too long may lack a host that is up, so the node waits",

@@ -39,7 +39,7 @@ t.test("a routing rule that could not be added is not a rule that exists already
   await t.rejects(namespaces.apply("net", batch), /too long/);
   commands.isBusy = false;
   await namespaces.apply("net", batch);
-  t.same(commands.added, [
+  t.strictSame(commands.added, [
     `ip -n swarmd-net -batch -: ${lines[1]}`,
     `ip -6 -n swarmd-net -batch -: ${lines.join("\n")}`,
   ]);

@@ -48,7 +48,7 @@ t.test("errors have the format of network and IPAM drivers", async t => {
   );
   t.equal(statSync(join(dir, "plugins")).mode & 0o777, 0o755);
   t.equal(process.umask(), 0, "the umask of the process stays as it was");
-  t.same(await post(socketPath, "/IpamDriver.RequestAddress"), {
+  t.strictSame(await post(socketPath, "/IpamDriver.RequestAddress"), {
     status: 200,
     body: { Err: "address 10.0.1.9 is in use", Error: "address 10.0.1.9 is in use" },
   });
@@ -65,7 +65,7 @@ t.test("the Engine's connections stay open while they are idle", async t => {
   const agent = new http.Agent({ keepAlive: true });
   const [response] = await once(http.get({ socketPath, agent }), "response");
   const { connection, "keep-alive": limit } = response.resume().headers;
-  t.same([connection, limit], ["keep-alive", undefined]);
+  t.strictSame([connection, limit], ["keep-alive", undefined]);
 });
 
 t.test("an Engine that lost its data has each network once", async t => {
@@ -93,7 +93,7 @@ t.test("an Engine that lost its data has each network once", async t => {
   await create("e1", "web");
   await create("e2", "db");
   await create("e3", "web");
-  t.same([...state.networks.keys()], ["e2", "e3"]);
+  t.strictSame([...state.networks.keys()], ["e2", "e3"]);
 
   // Settings of its tasks go with a network: else the file would grow with each one.
   for (const network of ["web", "db"]) {
@@ -101,5 +101,6 @@ t.test("an Engine that lost its data has each network once", async t => {
     state.bridged.set(`${network}/10.0.1.5`, [53]);
   }
   await methods["NetworkDriver.DeleteNetwork"]?.({ NetworkID: "e3" });
-  for (const left of [state.nameservers, state.bridged]) t.same([...left.keys()], ["db/10.0.1.5"]);
+  for (const left of [state.nameservers, state.bridged])
+    t.strictSame([...left.keys()], ["db/10.0.1.5"]);
 });

@@ -103,7 +103,7 @@ t.test("a new host starts no program on a node that has no namespace", async t =
   const item = { ...SELF, id: "other", index: 2, publicKey: "" };
   overlay.apply({ changes: [{ action: "update", kind: "host", item }], isComplete: false });
   await overlay.programmed();
-  t.same(programs.args(), []);
+  t.strictSame(programs.args(), []);
   await endOverlay(overlay);
 });
 
@@ -115,7 +115,7 @@ t.test("a network that the cluster removes leaves the Engine at once", async t =
   const gone = { action: "remove", kind: "network", id: "db" } as const;
   overlay.apply({ changes: [gone], isComplete: false });
   await eventually(() => removed.length > 0, { what: "the removal" });
-  t.same(removed, ["db"]);
+  t.strictSame(removed, ["db"]);
   await endOverlay(overlay);
 });
 
@@ -212,7 +212,7 @@ t.test("a network that cannot be made here does not delay others", async t => {
       isConfirmed = true;
     });
     await eventually(() => isConfirmed, { what: `without ${refused}` });
-    t.same(overlay.troubles(), [], "a change that failed once is not trouble yet");
+    t.strictSame(overlay.troubles(), [], "a change that failed once is not trouble yet");
     const isTold = (): boolean => {
       clock.advance(RETRY_MS);
       return overlay.troubles().length > 0;
@@ -242,7 +242,7 @@ t.test("the Engine gets an answer although a container's network does not work",
     return overlay.troubles().length > 0;
   };
   await eventually(isTold, { what: "the network's problem" });
-  t.same(await call("NetworkDriver.Leave", ids), {}, "a container can always be stopped");
+  t.strictSame(await call("NetworkDriver.Leave", ids), {}, "a container can always be stopped");
   let refusal: unknown = null;
   void call("NetworkDriver.Join", { ...ids, SandboxKey: "/proc/self/ns/net" }).then(answer => {
     refusal = answer;
@@ -361,7 +361,7 @@ t.test("an endpoint that its Engine never connected is forgotten", async t => {
     clock.monoMs() >= 60_000,
     "the network is kept for a minute, in which the container could be connected",
   );
-  t.same(removed, ["in"]);
+  t.strictSame(removed, ["in"]);
   stop.abort();
   await running;
 });
@@ -436,10 +436,10 @@ t.test("a container gets another device after somebody deleted its own", async t
   const running = overlay.run(stop.signal);
   await audited(node);
   t.equal(overlay.counts().repairs, 0, "the audit repairs nothing");
-  t.same([...commands.devices], ["ve1"]);
+  t.strictSame([...commands.devices], ["ve1"]);
   commands.devices.clear();
   await audited(node);
-  t.same([...commands.devices], ["ve1"]);
+  t.strictSame([...commands.devices], ["ve1"]);
   stop.abort();
   await running;
 });
@@ -454,7 +454,7 @@ t.test("a network that the Engine lost is removed once", async t => {
   clock.advance(AUDIT_INTERVAL_MS);
   await eventually(() => removed.length > 0, { what: "the removal" });
   await audited(node);
-  t.same(removed, ["db"]);
+  t.strictSame(removed, ["db"]);
   stop.abort();
   await running;
 });

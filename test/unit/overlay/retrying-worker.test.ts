@@ -35,7 +35,7 @@ t.test("a worker is idle only after a success", async t => {
   const worker = new RetryingWorker("rules", work, deps);
   const done = worker.request();
   t.equal(worker.isIdle, false);
-  t.same([await worker.tried(), worker.isIdle], [false, false]);
+  t.strictSame([await worker.tried(), worker.isIdle], [false, false]);
   await drive(clock, done);
   t.equal(worker.isIdle, true);
 });

@@ -68,8 +68,8 @@ t.test("two networks of a container get two devices, also at the same time", asy
   const namespaces = new Namespaces({ commands, logger: silentLogger });
   const sandboxes = new Sandboxes({ commands, namespaces });
   await Promise.all(["a", "b"].map(id => sandboxes.plugInto(planOf(id), end(`v${id}`), into)));
-  t.same([...commands.devices], ["lo", "eth0", "eth1"]);
-  t.same(commands.unplugged, []);
+  t.strictSame([...commands.devices], ["lo", "eth0", "eth1"]);
+  t.strictSame(commands.unplugged, []);
 });
 
 t.test("one program connects a container, and replaces a pair that was left", async t => {
@@ -92,10 +92,10 @@ t.test("one program connects a container, and replaces a pair that was left", as
   const namespaces = new Namespaces({ commands: { run }, logger: silentLogger });
   const batch = "ip -n swarmd-a -batch -";
   await namespaces.plug(planOf("a"), end("va"));
-  t.same(programs.splice(0), [batch]);
+  t.strictSame(programs.splice(0), [batch]);
   await namespaces.plug(planOf("a"), end("va"));
-  t.same(programs, [batch, "ip link del vac", batch]);
-  t.same([...pairs], ["vac"]);
+  t.strictSame(programs, [batch, "ip link del vac", batch]);
+  t.strictSame([...pairs], ["vac"]);
 });
 
 t.test("an unfinished device is removed before the next one is created", async t => {
@@ -107,7 +107,7 @@ t.test("an unfinished device is removed before the next one is created", async t
   commands.fails = false;
   await sandboxes.plugInto(planOf("b"), end("vb"), into);
   t.match(commands.unplugged, exactly([/swarmd-a link del va$/]));
-  t.same([...commands.devices], ["lo", "eth0"]);
+  t.strictSame([...commands.devices], ["lo", "eth0"]);
 });
 
 t.test("a container that cannot be connected again does not keep others from it", async t => {
@@ -125,7 +125,7 @@ t.test("a container that cannot be connected again does not keep others from it"
   const repairs = new NamespaceRepairs(deps);
   commands.broken = `${dir}/broken`;
   t.equal(await repairs.reconnectContainers(planOf("a")), false, "the next audit must try again");
-  t.same([...commands.devices], ["lo", "eth0"]);
+  t.strictSame([...commands.devices], ["lo", "eth0"]);
   t.match(commands.unplugged, exactly([/link del vbroken$/]));
   commands.broken = "";
   t.equal(await repairs.reconnectContainers(planOf("a")), true);

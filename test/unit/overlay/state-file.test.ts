@@ -17,7 +17,7 @@ t.test("changes that come together take one write", async t => {
   };
   await Promise.all([change(1), change(2), change(3)]);
   t.equal(writes, 1);
-  t.same(await file.load(), [1, 2, 3]);
+  t.strictSame(await file.load(), [1, 2, 3]);
   const first = change(4);
   await Promise.resolve();
   // The write with 4 has begun, so this one needs another.

@@ -28,7 +28,7 @@ const OWN = host(SELF.id, 1, { sources: [] });
 t.test("the rules follow the nodes and the host's own tunnels", async t => {
   const commands = new HostTables();
   const { overlay } = await overlayNode(t, { commands, wireguard: "none" });
-  t.same(commands.guards, [], "without tables, the rules of an earlier daemon stay");
+  t.strictSame(commands.guards, [], "without tables, the rules of an earlier daemon stay");
   const after = async (changes: readonly OverlayChange[], wanted: RegExp): Promise<string> => {
     overlay.apply({ changes, isComplete: false });
     await eventually(() => wanted.test(commands.guards.at(-1) ?? ""), { what: `${wanted}` });
@@ -124,7 +124,8 @@ t.test("the leader remembers a few addresses that sessions came from", async t =
   const node = nodeWith({}, { seenFrom });
   const after = (ip: string, addr = "192.0.2.1"): readonly string[] =>
     seenFromAfter(node, nodeWith({ addr }).description ?? DESCRIPTION, ip);
-  for (const ip of ["192.0.2.1", "127.0.0.1", "", "198.51.100.1"]) t.same(after(ip), seenFrom, ip);
-  t.same(after("198.51.100.4"), [...seenFrom.slice(1), "198.51.100.4"]);
-  t.same(after("192.0.2.7", "192.0.2.7"), [], "a node that has moved starts afresh");
+  for (const ip of ["192.0.2.1", "127.0.0.1", "", "198.51.100.1"])
+    t.strictSame(after(ip), seenFrom, ip);
+  t.strictSame(after("198.51.100.4"), [...seenFrom.slice(1), "198.51.100.4"]);
+  t.strictSame(after("192.0.2.7", "192.0.2.7"), [], "a node that has moved starts afresh");
 });

@@ -43,7 +43,7 @@ t.test("links lead to pages and headings that exist", async t => {
       if (!exists) broken.push(`${page}: ${link}`);
     }
   }
-  t.same(broken, []);
+  t.strictSame(broken, []);
 });
 
 t.test("the named files exist", async t => {
@@ -53,7 +53,7 @@ t.test("the named files exist", async t => {
     const files = readFileSync(page, "utf8").matchAll(named);
     for (const [, file = ""] of files) if (!existsSync(file)) missing.push(`${page}: ${file}`);
   }
-  t.same(missing, []);
+  t.strictSame(missing, []);
 });
 
 /** Returns the lines of a page's code blocks in one language, without comments. */

@@ -38,7 +38,7 @@ t.test("the program starts with the shells of all distributions", async t => {
       const [file = "", ...args] = [...shell, program, ...words];
       const { stdout, stderr } = spawnSync(file, args, { encoding: "utf8", env });
       const expected = JSON.stringify([flags.slice(0, -1), words]);
-      t.same([stdout, stderr], [`${expected}\n`, ""], shell.join(" ") || "by the kernel");
+      t.strictSame([stdout, stderr], [`${expected}\n`, ""], shell.join(" ") || "by the kernel");
     }
   }
 });

@@ -67,7 +67,7 @@ t.test("lines fit the screen", async t => {
         wide.push(`${file.path}:${i + 1}: ${line.length} characters`);
     });
   }
-  t.same(wide, []);
+  t.strictSame(wide, []);
 });
 
 t.test("no code avoids the compiler's checks", async t => {
@@ -85,7 +85,7 @@ t.test("no code avoids the compiler's checks", async t => {
       found.push(`${file.path}: a suppressed check`);
     }
   }
-  t.same(found, [], "narrow with a check, or fix the type");
+  t.strictSame(found, [], "narrow with a check, or fix the type");
 });
 
 t.test("no object is spread into the object around it", async t => {
@@ -99,7 +99,7 @@ t.test("no object is spread into the object around it", async t => {
       if (ts.isObjectLiteralExpression(value)) found.push(`${file.path}:${lineOf(file, node)}`);
     });
   }
-  t.same(
+  t.strictSame(
     found,
     [],
     "write the fields themselves: the compiler finds no misspelled one in a spread",
@@ -116,7 +116,7 @@ t.test("no module-level state", async t => {
       }
     }
   }
-  t.same(found, [], "put it in an object that somebody owns");
+  t.strictSame(found, [], "put it in an object that somebody owns");
 });
 
 t.test("tests wait on conditions", async t => {
@@ -135,14 +135,14 @@ t.test("tests wait on conditions", async t => {
       }
     });
   }
-  t.same(found, [], "use test/support/eventually.ts or a virtual clock");
+  t.strictSame(found, [], "use test/support/eventually.ts or a virtual clock");
 });
 
 t.test("property tests have fixed seeds", async t => {
   const found = tests
     .filter(({ path }) => path !== "test/support/properties.ts")
     .filter(({ text }) => /\bfc\.(assert\(|check\(|sample\((?!.*\bseed: ))/.test(text));
-  t.same(
+  t.strictSame(
     found.map(({ path }) => path),
     [],
     "use assertProperty (test/support/properties.ts)",
@@ -183,10 +183,19 @@ function looseAssertions(file: SourceFile): readonly string[] {
   return lists.map(list => `${file.path}:${lineOf(file, list)}`);
 }
 
+t.test("comparisons are strict", async t => {
+  const loose = tests.filter(({ text }) => /\bt\.(same|notSame|has|notHas)\(/.test(text));
+  t.strictSame(
+    loose.map(({ path }) => path),
+    [],
+    'these take 0 for "": use t.strictSame or t.hasStrict',
+  );
+});
+
 t.test("an extra item in a list fails its assertion", async t => {
-  t.same(tests.flatMap(looseAssertions), [], "use t.strictSame, or test/support/exactly.ts");
+  t.strictSame(tests.flatMap(looseAssertions), [], "use t.strictSame, or test/support/exactly.ts");
   for (const pattern of ["[]", "{ a: [/b/] }", "exactly([{ a: [] }])", "names.map(f)"])
-    t.same(looseAssertions(parse("a.ts", `t.match(found, ${pattern})`)), ["a.ts:1"], pattern);
+    t.strictSame(looseAssertions(parse("a.ts", `t.match(found, ${pattern})`)), ["a.ts:1"], pattern);
   t.match(["ab"], exactly([/a/]));
   for (const other of [[], ["b"], ["ab", "c"], undefined]) t.notMatch(other, exactly([/a/]));
   t.notMatch(["a"], exactly([]));
@@ -202,7 +211,7 @@ t.test("no key object comes from generateKeyPairSync", async t => {
       if (encodings.length < 2) found.push(`${file.path}:${lineOf(file, node)}`);
     });
   }
-  t.same(found, [], "it can hang the process: use src/pki/keys.ts, or ask for PEM or DER");
+  t.strictSame(found, [], "it can hang the process: use src/pki/keys.ts, or ask for PEM or DER");
 });
 
 t.test("each limit has a name", async t => {
@@ -215,7 +224,7 @@ t.test("each limit has a name", async t => {
       if (limit.test(line) && !named) found.push(`${file.path}:${i + 1}: ${line.trim()}`);
     });
   }
-  t.same(found, [], "a number that bounds something is a constant with a name and a reason");
+  t.strictSame(found, [], "a number that bounds something is a constant with a name and a reason");
 });
 
 t.test("units are defined once", async t => {
@@ -224,7 +233,7 @@ t.test("units are defined once", async t => {
   const found = product
     .filter(({ path }) => path !== "src/base/units.ts")
     .flatMap(({ path, text }) => [...text.matchAll(unit)].map(([, name]) => `${path}: ${name}`));
-  t.same(found, [], "import it from src/base/units.ts");
+  t.strictSame(found, [], "import it from src/base/units.ts");
 });
 
 /** Where code may know the fields of a service's spec. The command line and its reader of files write specs. */
@@ -239,7 +248,7 @@ t.test("only readService reads the spec of a service", async t => {
       found.push(`${path}: ${part}`);
     }
   }
-  t.same(found, [], "take it from readService (src/model/service/read-service.ts)");
+  t.strictSame(found, [], "take it from readService (src/model/service/read-service.ts)");
 });
 
 t.test("the picture in docs/architecture.md has every folder of src, and no other", async t => {
@@ -304,7 +313,7 @@ t.test("comments name only files that exist", async t => {
       }
     });
   }
-  t.same(found, [], "name the file where it is now");
+  t.strictSame(found, [], "name the file where it is now");
 });
 
 /** Words that Docker's manual does not use, each with the word that it uses. */
@@ -339,7 +348,7 @@ t.test("messages use the words of Docker's manual", async t => {
       }
     });
   }
-  t.same(found, []);
+  t.strictSame(found, []);
 });
 
 t.test("no notes and no dead code", async t => {
@@ -353,5 +362,5 @@ t.test("no notes and no dead code", async t => {
       }
     });
   }
-  t.same(found, []);
+  t.strictSame(found, []);
 });

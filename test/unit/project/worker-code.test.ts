@@ -29,5 +29,5 @@ t.test("a worker loads no planner, operation or Raft log of the managers", async
     }
   }
   t.ok(loaded.has("src/worker/agent.ts"));
-  t.same(unwanted, []);
+  t.strictSame(unwanted, []);
 });

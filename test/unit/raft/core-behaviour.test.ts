@@ -41,14 +41,14 @@ t.test("a Ready separates messages that may be sent before the disk write from o
   const [one, two] = [cluster.node(1).core, cluster.node(2).core];
   one.campaign();
   const campaign = must(one.ready());
-  t.same(campaign.hardState, { term: 1, vote: 1, commit: 0 });
-  t.same(kinds(campaign.sendNow), []);
-  t.same(kinds(campaign.sendAfterPersist), ["vote 2", "vote 3"]);
+  t.strictSame(campaign.hardState, { term: 1, vote: 1, commit: 0 });
+  t.strictSame(kinds(campaign.sendNow), []);
+  t.strictSame(kinds(campaign.sendAfterPersist), ["vote 2", "vote 3"]);
   t.equal(one.ready(), null, "there is no second Ready before the first one is done");
   two.step(must(campaign.sendAfterPersist[0]));
   const vote = must(two.ready());
-  t.same(vote.hardState, { term: 1, vote: 1, commit: 0 });
-  t.same(kinds(vote.sendAfterPersist), ["vote-resp 1"]);
+  t.strictSame(vote.hardState, { term: 1, vote: 1, commit: 0 });
+  t.strictSame(kinds(vote.sendAfterPersist), ["vote-resp 1"]);
   one.step(must(vote.sendAfterPersist[0]));
   t.equal(
     one.status().role,
@@ -58,7 +58,7 @@ t.test("a Ready separates messages that may be sent before the disk write from o
   one.advance(campaign);
   t.equal(one.status().role, "leader");
   const office = must(one.ready());
-  t.same(
+  t.strictSame(
     kinds(office.sendNow),
     ["app 2", "app 3"],
     "the leader sends entries while it writes them",
@@ -72,11 +72,11 @@ t.test("a leader counts its own copy only when it is on disk", async t => {
   const before = leader.status.commit;
   const ready = must(leader.core.ready());
   t.equal(leader.status.commit, before);
-  t.same(ready.committed, []);
+  t.strictSame(ready.committed, []);
   leader.core.advance(ready);
   t.equal(leader.status.commit, before + 1);
   cluster.settle();
-  t.same(leader.values(), ["x"]);
+  t.strictSame(leader.values(), ["x"]);
 });
 
 t.test("proposals during a Ready are in the next one", async t => {
@@ -85,7 +85,7 @@ t.test("proposals during a Ready are in the next one", async t => {
   const first = must(leader.core.ready());
   leader.core.propose([bytes("b"), bytes("c")]);
   leader.core.advance(first);
-  t.same(
+  t.strictSame(
     leader.core.ready()?.entries.map(({ index }) => index),
     [3, 4],
   );
@@ -121,7 +121,7 @@ t.test("a conf change must be applied before the next one", async t => {
   const second = leader.core.proposeConfChange(change([{ op: "add-learner", id: 5 }]));
   t.match(second, { ok: false, reason: "conf-change-pending" });
   cluster.settle();
-  t.same(leader.conf.learners, [4]);
+  t.strictSame(leader.conf.learners, [4]);
   const none = leader.core.proposeConfChange(change([]));
   t.match(
     none,
@@ -157,19 +157,19 @@ t.test("a joint change ends automatically unless it must be requested", async t 
   ] as const;
   leader.core.proposeConfChange(change(swap));
   cluster.settle();
-  t.same(leader.conf.voters, [1, 2, 4]);
-  t.same(leader.conf.votersOutgoing, []);
+  t.strictSame(leader.conf.voters, [1, 2, 4]);
+  t.strictSame(leader.conf.votersOutgoing, []);
   const back = [
     { op: "remove", id: 4 },
     { op: "add-voter", id: 3 },
   ] as const;
   leader.core.proposeConfChange(change(back, "joint-explicit"));
   cluster.settle();
-  t.same(leader.conf.votersOutgoing, [1, 2, 4]);
+  t.strictSame(leader.conf.votersOutgoing, [1, 2, 4]);
   t.match(leader.core.proposeConfChange(change(back)), { reason: "conf-change-pending" });
   leader.core.proposeConfChange(change([]));
   cluster.settle();
-  t.same([leader.conf.voters, leader.conf.votersOutgoing], [[1, 2, 3], []]);
+  t.strictSame([leader.conf.voters, leader.conf.votersOutgoing], [[1, 2, 3], []]);
 });
 
 t.test("a new member can start from a snapshot that is older than its addition", async t => {
@@ -181,12 +181,16 @@ t.test("a new member can start from a snapshot that is older than its addition",
   leader.core.proposeConfChange(change([{ op: "add-learner", id: 4 }]));
   cluster.settle();
   cluster.tick(2);
-  t.same(joiner.values(), ["a"]);
-  t.same(joiner.disk.snapshot?.conf.learners, [], "the snapshot is older than the new learner");
-  t.same(joiner.conf.learners, [4], "the new learner is in the configuration of the log");
+  t.strictSame(joiner.values(), ["a"]);
+  t.strictSame(
+    joiner.disk.snapshot?.conf.learners,
+    [],
+    "the snapshot is older than the new learner",
+  );
+  t.strictSame(joiner.conf.learners, [4], "the new learner is in the configuration of the log");
   leader.core.proposeConfChange(change([{ op: "add-voter", id: 4 }]));
   cluster.settle();
-  t.same(joiner.conf.voters, [1, 2, 3, 4]);
+  t.strictSame(joiner.conf.voters, [1, 2, 3, 4]);
 });
 
 t.test("a node that returns after a partition does not replace the leader", async t => {
@@ -197,7 +201,7 @@ t.test("a node that returns after a partition does not replace the leader", asyn
   t.equal(cluster.node(3).status.term, term, "pre-votes do not raise the term");
   cluster.heal();
   cluster.tick(5);
-  t.same([leader.status.role, leader.status.term], ["leader", term]);
+  t.strictSame([leader.status.role, leader.status.term], ["leader", term]);
   t.equal(cluster.node(3).status.leaderId, 1);
 });
 
@@ -216,7 +220,7 @@ t.test(
     const { vote } = follower.status;
     const request = { from: 1, to: follower.id, term: status.term + 5, index: 99, logTerm: 99 };
     follower.core.step(newMessage("vote", request));
-    t.same([follower.status.vote, follower.status.term], [vote, status.term]);
+    t.strictSame([follower.status.vote, follower.status.term], [vote, status.term]);
   },
 );
 
@@ -246,7 +250,7 @@ t.test("at rest, a member answers one heartbeat between two checks of the quorum
   t.equal(leader.status.role, "leader");
   leader.core.readIndex("read");
   const round = must(leader.core.ready());
-  t.same(
+  t.strictSame(
     round.sendNow.map(({ noAnswer }) => noAnswer),
     [false, false],
     "a read needs answers",
@@ -284,15 +288,15 @@ t.test("removed members and strangers do no harm", async t => {
   const { term } = leader.status;
   cluster.heal();
   cluster.tick(100);
-  t.same([leader.status.role, leader.status.term], ["leader", term]);
-  t.same(leader.conf.voters, [1, 2]);
+  t.strictSame([leader.status.role, leader.status.term], ["leader", term]);
+  t.strictSame(leader.conf.voters, [1, 2]);
   const { commit } = leader.status;
   const claim = { from: 3, to: 1, term, index: 999 };
   leader.core.step(newMessage("app-resp", claim));
   leader.core.step(newMessage("app-resp", { ...claim, from: 2, to: 7 }));
   leader.core.step(newMessage("heartbeat", { from: 9, to: 1, term: 0 }));
   leader.core.step(newMessage("hup", { from: 2, to: 1, term }));
-  t.same([leader.status.commit, leader.status.term], [commit, term]);
+  t.strictSame([leader.status.commit, leader.status.term], [commit, term]);
 });
 
 t.test("votes of strangers count only while there is no leader", async t => {
@@ -355,8 +359,8 @@ t.test("reads are confirmed at the leader and through followers", async t => {
   leader.core.readIndex("mine");
   cluster.node(2).core.readIndex("theirs");
   cluster.settle();
-  t.same(leader.reads, [{ index: commit, context: "mine" }]);
-  t.same(cluster.node(2).reads, [{ index: commit, context: "theirs" }]);
+  t.strictSame(leader.reads, [{ index: commit, context: "mine" }]);
+  t.strictSame(cluster.node(2).reads, [{ index: commit, context: "theirs" }]);
   cluster.isolate(1);
   leader.core.readIndex("cut off");
   cluster.tick(30);
@@ -395,7 +399,7 @@ t.test("a follower that has lost acknowledged entries reports it", async t => {
 t.test("all members ignore a change that cannot be applied", async t => {
   const { leader } = ledByOne(3);
   const before = leader.conf;
-  t.same(leader.core.applyConfChange(change([])), before);
+  t.strictSame(leader.core.applyConfChange(change([])), before);
 });
 
 t.test("election timeouts are spread over [n, 2n) ticks", async t => {
@@ -446,7 +450,7 @@ t.test("the trace contains all transitions", async t => {
   core.applyConfChange(change([{ op: "add-learner", id: 4 }]));
   core.step(newMessage("check-quorum", {}));
   core.step(newMessage("check-quorum", {}));
-  t.same(
+  t.strictSame(
     trace.map(({ event, term, role, peer }) => `${event} ${term} ${role} ${peer}`),
     [
       "follower 3 follower 0",

@@ -9,13 +9,13 @@ t.test("three nodes elect a leader, and apply entries in order", async t => {
     t.match(leader.core.propose([bytes(value)]), { ok: true, term: leader.status.term });
   }
   cluster.settle();
-  for (const node of cluster.nodes.values()) t.same(node.values(), ["a", "b", "c"]);
+  for (const node of cluster.nodes.values()) t.strictSame(node.values(), ["a", "b", "c"]);
 });
 
 t.test("a follower refuses proposals", async t => {
   const cluster = new TestCluster(3);
   cluster.elect(1);
-  t.same(cluster.node(2).core.propose([bytes("x")]), { ok: false, reason: "not-leader" });
+  t.strictSame(cluster.node(2).core.propose([bytes("x")]), { ok: false, reason: "not-leader" });
 });
 
 t.test("the majority continues without the leader, which catches up later", async t => {
@@ -28,10 +28,10 @@ t.test("the majority continues without the leader, which catches up later", asyn
   cluster.tickUntil("a new leader", () => cluster.mustLead() !== old);
   cluster.mustLead().core.propose([bytes("after")]);
   cluster.tick();
-  t.same(old.values(), ["before"], "nothing commits in the minority");
+  t.strictSame(old.values(), ["before"], "nothing commits in the minority");
   cluster.heal();
   cluster.tickUntil("catching up", () => old.values().includes("after"));
-  t.same(old.values(), ["before", "after"]);
+  t.strictSame(old.values(), ["before", "after"]);
   t.equal(old.status.role, "follower");
 });
 
@@ -43,7 +43,7 @@ t.test("a crashed node returns with all acknowledged entries", async t => {
   cluster.tickUntil("a leader", () => cluster.leader !== undefined);
   cluster.mustLead().core.propose([bytes("b")]);
   cluster.settle();
-  for (const node of cluster.nodes.values()) t.same(node.values(), ["a", "b"]);
+  for (const node of cluster.nodes.values()) t.strictSame(node.values(), ["a", "b"]);
 });
 
 t.test("a node far behind gets a snapshot and then the log", async t => {
@@ -57,6 +57,6 @@ t.test("a node far behind gets a snapshot and then the log", async t => {
   cluster.settle();
   cluster.heal();
   cluster.tickUntil("catching up", () => cluster.node(3).values().length === 21);
-  t.same(cluster.node(3).values(), leader.values());
+  t.strictSame(cluster.node(3).values(), leader.values());
   t.ok(cluster.node(3).disk.snapshot, "the member has caught up with a snapshot");
 });

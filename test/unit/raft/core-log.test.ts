@@ -44,12 +44,12 @@ t.test("an append keeps what matches and replaces what conflicts", async t => {
   t.equal(log.lastIndex, 4, "an append of known entries does not shorten the log");
   t.equal(log.hasUnpersisted, false);
   t.ok(log.maybeAppend({ index: 2, term: 1 }, [entry(3, 3)], 9));
-  t.same(
+  t.strictSame(
     [log.lastIndex, log.term(3), log.committed],
     [3, 3, 3],
     "the commit index is at most the last index",
   );
-  t.same(
+  t.strictSame(
     log.takeUnpersisted().map(({ index }) => index),
     [3],
   );
@@ -60,7 +60,7 @@ t.test("an entry that is replaced during its write is written again", async t =>
   log.append([entry(2, 1), entry(3, 1)]);
   log.takeUnpersisted();
   log.append([entry(2, 2)]);
-  t.same(
+  t.strictSame(
     log.takeUnpersisted().map(({ index, term }) => [index, term]),
     [[2, 2]],
   );
@@ -75,9 +75,9 @@ t.test("committed entries are never replaced", async t => {
 
 t.test("a search for a conflict skips a whole term at a time", async t => {
   const log = logOf([1, 3, 3, 3, 5, 5]);
-  t.same(log.findConflictByTerm(6, 2), { index: 1, term: 1 });
-  t.same(log.findConflictByTerm(6, 4), { index: 4, term: 3 });
-  t.same(log.findConflictByTerm(3, 0), { index: 0, term: 0 });
+  t.strictSame(log.findConflictByTerm(6, 2), { index: 1, term: 1 });
+  t.strictSame(log.findConflictByTerm(6, 4), { index: 4, term: 3 });
+  t.strictSame(log.findConflictByTerm(3, 0), { index: 0, term: 0 });
 });
 
 t.test("missing entries are noticed", async t => {
@@ -94,14 +94,14 @@ t.test("committed entries are returned once, in limited portions", async t => {
   const maxCommittedBytes = 2 * (100 + ENTRY_OVERHEAD_BYTES);
   const log = new RaftLog({ snapshot: null, entries, committed: 3, applied: 0, maxCommittedBytes });
   const indexes = (): readonly number[] => log.takeCommitted().map(({ index }) => index);
-  t.same(indexes(), [1, 2]);
-  t.same(indexes(), [], "no entry is returned while the portion before is being applied");
+  t.strictSame(indexes(), [1, 2]);
+  t.strictSame(indexes(), [], "no entry is returned while the portion before is being applied");
   log.appliedTo(1);
-  t.same(indexes(), [3]);
+  t.strictSame(indexes(), [3]);
   log.appliedTo(3);
-  t.same(indexes(), [], "entry 4 is not returned, because it is not committed");
+  t.strictSame(indexes(), [], "entry 4 is not returned, because it is not committed");
   log.commitTo(4);
-  t.same(indexes(), [4]);
+  t.strictSame(indexes(), [4]);
   t.throws(() => log.appliedTo(5), /invariant/);
 });
 
@@ -120,10 +120,10 @@ t.test(
       "the log cannot be cut above the snapshot",
     );
     log.compact(snapshot(4, 2), 4);
-    t.same([log.firstIndex, log.term(3), log.term(2)], [4, 2, undefined]);
+    t.strictSame([log.firstIndex, log.term(3), log.term(2)], [4, 2, undefined]);
     log.compact(snapshot(4, 2), 2);
     t.equal(log.firstIndex, 4, "a lower index changes nothing after the log was cut");
-    t.same(
+    t.strictSame(
       log.slice(4, 5, UNLIMITED).map(({ index }) => index),
       [4, 5],
     );
@@ -134,14 +134,14 @@ t.test("the newest snapshot replaces the log", async t => {
   const log = logOf([1, 1, 1], 2);
   const [older, newer] = [snapshot(5, 2), snapshot(9, 2)];
   log.restore(older);
-  t.same([log.committed, log.lastIndex, log.term(5), log.restoring], [5, 5, 2, true]);
+  t.strictSame([log.committed, log.lastIndex, log.term(5), log.restoring], [5, 5, 2, true]);
   t.equal(log.takeUnpersistedSnapshot(), older);
   log.restore(newer);
   log.snapshotPersisted(older);
   t.ok(log.restoring, "the log still waits for the newer snapshot");
   t.equal(log.takeUnpersistedSnapshot(), newer);
   log.snapshotPersisted(newer);
-  t.same([log.restoring, log.applied, log.snapshot], [false, 9, newer]);
+  t.strictSame([log.restoring, log.applied, log.snapshot], [false, 9, newer]);
 });
 
 t.test("a slice has at least one entry, and otherwise respects the limit of bytes", async t => {
@@ -164,14 +164,14 @@ t.test("messages in flight are limited by count and by bytes", async t => {
   t.ok(byCount.full);
   t.throws(() => byCount.add(6, 1), /invariant/);
   byCount.freeUpTo(4);
-  t.same([byCount.count, byCount.bytes, byCount.full], [1, 10, false]);
+  t.strictSame([byCount.count, byCount.bytes, byCount.full], [1, 10, false]);
   const byBytes = new Inflights({ maxMessages: 99, maxBytes: 15 });
   byBytes.add(1, 10);
   t.notOk(byBytes.full);
   byBytes.add(2, 10);
   t.ok(byBytes.full);
   byBytes.reset();
-  t.same([byBytes.count, byBytes.bytes], [0, 0]);
+  t.strictSame([byBytes.count, byBytes.bytes], [0, 0]);
 });
 
 function progress(match: number, next: number): Progress {
@@ -186,13 +186,13 @@ t.test("probing waits for an answer, replication waits for room", async t => {
   member.sentEntries(0, 0);
   t.notOk(member.paused, "an empty probe does not stop the next one");
   member.sentEntries(2, 10);
-  t.same([member.paused, member.next], [true, 4]);
+  t.strictSame([member.paused, member.next], [true, 4]);
   t.ok(member.maybeUpdate(5));
   member.becomeReplicate();
   member.sentEntries(1, 60);
-  t.same([member.paused, member.next], [false, 7]);
+  t.strictSame([member.paused, member.next], [false, 7]);
   member.sentEntries(1, 60);
-  t.same(
+  t.strictSame(
     [member.paused, member.next],
     [true, 8],
     "a member with too many bytes under way gets no more",
@@ -231,11 +231,11 @@ t.test("a round of heartbeats confirms all earlier reads, and no later ones", as
   const round = reads.startRound(1);
   t.notOk(reads.roundDue);
   reads.add({ from: 1, context: "c" }, 7);
-  t.same(reads.takeConfirmed(VOTER_SET), [], "the leader's own confirmation is not a quorum");
+  t.strictSame(reads.takeConfirmed(VOTER_SET), [], "the leader's own confirmation is not a quorum");
   reads.acknowledge(3, "nonsense");
-  t.same(reads.takeConfirmed(VOTER_SET), []);
+  t.strictSame(reads.takeConfirmed(VOTER_SET), []);
   reads.acknowledge(3, round);
-  t.same(
+  t.strictSame(
     reads.takeConfirmed(VOTER_SET).map(({ request, index }) => [request.context, index]),
     [
       ["a", 5],
@@ -243,7 +243,11 @@ t.test("a round of heartbeats confirms all earlier reads, and no later ones", as
     ],
   );
   reads.acknowledge(2, round);
-  t.same(reads.takeConfirmed(VOTER_SET), [], "an answer to an old round confirms no newer read");
+  t.strictSame(
+    reads.takeConfirmed(VOTER_SET),
+    [],
+    "an answer to an old round confirms no newer read",
+  );
   reads.acknowledge(2, reads.startRound(1));
   t.equal(reads.takeConfirmed(VOTER_SET).length, 1);
   t.equal(reads.startRound(1), "", "without waiting reads no round begins");

@@ -188,7 +188,7 @@ t.test("refused changes have no effect and a reason", async t => {
     refused(START, { transition: auto, changes: [{ op: "remove", id: 1 }] }),
     "removed all voters",
   );
-  t.same(toConfState(START).voters, [1]);
+  t.strictSame(toConfState(START).voters, [1]);
 });
 
 t.test("conf changes can be encoded and decoded", async () => {

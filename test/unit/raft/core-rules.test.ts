@@ -136,7 +136,7 @@ t.test("a member votes for one candidate in each term", async t => {
     node.step("vote", { from, term: 2 });
     return node.drain().find(({ kind }) => kind === "vote-resp")?.reject;
   };
-  t.same([ask(2), ask(3), ask(2)], [false, true, false]);
+  t.strictSame([ask(2), ask(3), ask(2)], [false, true, false]);
 });
 
 t.test("only the first answer of a voter counts", async t => {
@@ -201,9 +201,9 @@ t.test("a silent member gets no snapshots", async t => {
   }
   node.core.reportUnreachable(3);
   node.core.propose([bytes("x")]);
-  t.same(to3(), [], "a member that was silent for an election timeout gets no snapshot");
+  t.strictSame(to3(), [], "a member that was silent for an election timeout gets no snapshot");
   node.step("heartbeat-resp", { from: 3, term: 2 });
-  t.same(to3(), ["snap"], "a member that has answered gets a snapshot");
+  t.strictSame(to3(), ["snap"], "a member that has answered gets a snapshot");
 });
 
 t.test(
@@ -218,7 +218,7 @@ t.test(
     t.match(node.drain(), exactly([{ kind: "snap", to: 3 }]));
     const stateOf3 = (): unknown => node.core.status().progress.find(({ id }) => id === 3)?.state;
     node.step("app-resp", { from: 3, term: 2, index: 1 });
-    t.same(node.drain(), [], "the member gets no second snapshot");
+    t.strictSame(node.drain(), [], "the member gets no second snapshot");
     t.equal(stateOf3(), "snapshot");
     node.step("app-resp", { from: 3, term: 2, index: 3 });
     t.equal(
@@ -252,7 +252,7 @@ t.test("a snapshot of entries that the log has only moves the commit index", asy
   const ready = node.core.ready();
   t.equal(ready?.snapshot, null);
   t.equal(ready?.hardState?.commit, 2);
-  t.same(
+  t.strictSame(
     ready?.committed.map(({ index }) => index),
     [1, 2],
   );
@@ -281,7 +281,7 @@ t.test("a read fails when the leader loses its role", async t => {
   const beat = node.drain().find(({ kind, to }) => kind === "heartbeat" && to === 2);
   node.step("heartbeat-resp", { term: 4, context: beat?.context ?? "none" });
   const reads = node.core.ready()?.readStates.map(({ context }) => context);
-  t.same(reads, ["new"]);
+  t.strictSame(reads, ["new"]);
 });
 
 t.test("a late answer to an earlier round has no effect", async t => {
@@ -303,7 +303,7 @@ t.test("a late answer to an earlier round has no effect", async t => {
   answer(second);
   answer(first);
   answer({ ...second, to: 3 });
-  t.same(
+  t.strictSame(
     core.ready()?.readStates.map(({ context }) => context),
     ["a", "b"],
   );

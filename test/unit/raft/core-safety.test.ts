@@ -48,8 +48,8 @@ t.test("the last member leads, although it has missed that its leader is removed
   cluster.partition(from => from === 1);
   leader.core.propose([bytes("makes the log longer")]);
   cluster.settle();
-  t.same([leader.conf.voters, cluster.node(2).conf.voters], [[2], [1, 2]]);
+  t.strictSame([leader.conf.voters, cluster.node(2).conf.voters], [[2], [1, 2]]);
   cluster.heal();
   cluster.tickUntil("an election", () => cluster.leader?.id === 2);
-  t.same(cluster.node(2).conf.voters, [2]);
+  t.strictSame(cluster.node(2).conf.voters, [2]);
 });

@@ -26,8 +26,8 @@ t.test("a single member leads at once, and again after a restart", async t => {
   const again = await group.start(1, "restart");
   await group.until(() => group.leader === 1, "leads again");
   await group.propose("second");
-  t.same(again.machine.texts, ["first", "second"]);
-  t.same(again.machine.members(), [peerOf(1)]);
+  t.strictSame(again.machine.texts, ["first", "second"]);
+  t.strictSame(again.machine.members(), [peerOf(1)]);
   await group.stopAll();
 });
 
@@ -51,8 +51,8 @@ t.test("members join as learners, and become voters when they have caught up", a
   await t.rejects(driver.addMember(impostor, group.never), { code: "already_exists" });
   await group.propose("together");
   await group.until(() => group.agreed, "agreement");
-  t.same(group.member(2).machine.texts, ["alone", "together"]);
-  t.same(group.member(2).machine.members(), [peerOf(1), peerOf(2)]);
+  t.strictSame(group.member(2).machine.texts, ["alone", "together"]);
+  t.strictSame(group.member(2).machine.members(), [peerOf(1), peerOf(2)]);
   await group.stopAll();
 });
 
@@ -127,9 +127,9 @@ t.test("a single member that stalls keeps leading, and answers what has waited",
   clock.hold();
   await group.pass(5_000);
   clock.release();
-  t.same(await group.settle(Promise.all([write, read])), ["ok", "ok"]);
+  t.strictSame(await group.settle(Promise.all([write, read])), ["ok", "ok"]);
   t.match(driver.status(), { role: "leader", term });
-  t.same(warnings, []);
+  t.strictSame(warnings, []);
   await group.stopAll();
 });
 
@@ -188,7 +188,7 @@ for (const size of [3, 5]) {
     await group.propose("after");
     const back = await group.start(1, "restart");
     await group.until(() => back.machine.texts.length === 2 && group.agreed, "it catches up");
-    t.same(back.machine.texts, ["before", "after"]);
+    t.strictSame(back.machine.texts, ["before", "after"]);
     await group.stopAll();
   });
 }
@@ -203,7 +203,7 @@ t.test("a leader that is cut off steps down, and its requests get an answer", as
   const outcomes = Promise.all([outcomeOf(write), outcomeOf(read)]);
   const tookMs = await group.until(() => group.leader > 1, "the majority elects");
   t.ok(tookMs <= 2500, `the majority elects a leader within 2500 ms: ${tookMs} ms`);
-  t.same(await group.settle(outcomes), ["unknown_outcome", "unavailable"]);
+  t.strictSame(await group.settle(outcomes), ["unknown_outcome", "unavailable"]);
   await t.rejects(driver.propose(Buffer.from("later"), group.never), { code: "not_leader" });
   await group.propose("in the majority");
   group.network.heal();
@@ -212,7 +212,7 @@ t.test("a leader that is cut off steps down, and its requests get an answer", as
     code: "not_leader",
     message: new RegExp(`leader is at ${peerOf(group.leader).addr}`),
   });
-  t.same(group.member(1).machine.texts, ["in the majority"]);
+  t.strictSame(group.member(1).machine.texts, ["in the majority"]);
   await group.stopAll();
 });
 
@@ -235,7 +235,7 @@ t.test("followers answer linearizable reads", async t => {
   await group.propose("written");
   const { driver, machine } = group.member(3);
   await group.settle(driver.readBarrier(group.never));
-  t.same(machine.texts, ["written"]);
+  t.strictSame(machine.texts, ["written"]);
   await group.stopAll();
 });
 
@@ -450,8 +450,8 @@ t.test("a removal keeps the quorum, and a removed member does no harm", async t 
   await group.start(2, "restart");
   await group.pass(500);
   await group.settle(driver.removeMember(3, group.never));
-  t.same(driver.status().conf.voters, [1, 2]);
-  t.same(
+  t.strictSame(driver.status().conf.voters, [1, 2]);
+  t.strictSame(
     group
       .member(1)
       .machine.members()
@@ -469,7 +469,7 @@ t.test("a removal keeps the quorum, and a removed member does no harm", async t 
   await group.until(() => group.leader === 2, "2 takes over");
   const second = group.member(2).driver;
   await group.settle(second.removeMember(1, group.never));
-  t.same(second.status().conf.voters, [2]);
+  t.strictSame(second.status().conf.voters, [2]);
   await t.rejects(second.removeMember(2, group.never), { code: "failed_precondition" });
   await group.propose("alone again");
   await group.stopAll();
@@ -492,7 +492,7 @@ t.test("proposals are limited", async t => {
   t.equal(await outcomeOf(driver.propose(large, group.never)), "resource_exhausted");
   abort.abort();
   const counts = new Set(await group.settle(Promise.all(outcomes)));
-  t.same([...counts].sort(), ["resource_exhausted", "unknown_outcome"]);
+  t.strictSame([...counts].sort(), ["resource_exhausted", "unknown_outcome"]);
   t.equal(driver.stats().proposalsWaiting, 0);
   await group.stopAll();
 });
@@ -542,7 +542,7 @@ t.test("a read-only member promises nothing, and answers reads only if it is alo
     t.equal(group.leader, voters === 1 ? 1 : 0, "nobody gets its vote");
     const read = await group.settle(outcomeOf(driver.readBarrier(group.never)));
     t.equal(read, voters === 1 ? "ok" : "unavailable");
-    if (voters === 1) t.same(machine.texts, ["before"]);
+    if (voters === 1) t.strictSame(machine.texts, ["before"]);
     await t.rejects(driver.propose(Buffer.from("refused"), group.never), full);
     await t.rejects(driver.addMember(peerOf(3), group.never), full);
     t.equal(await group.stop(1), null);
@@ -550,7 +550,7 @@ t.test("a read-only member promises nothing, and answers reads only if it is alo
     await group.until(() => group.leader !== 0, "one leads");
     await group.propose("after");
     await group.until(() => group.agreed, "agreement");
-    t.same(again.machine.texts, ["before", "after"]);
+    t.strictSame(again.machine.texts, ["before", "after"]);
     await group.stopAll();
   }
 });
@@ -629,8 +629,8 @@ t.test("a leader that never stops writing sends heartbeats", async t => {
     await group.step();
     leaders.add(group.member(3).driver.status().leaderId);
   }
-  t.same([...leaders], [1]);
-  t.same(new Set(await group.settle(Promise.all(writes))), new Set(["ok"]));
+  t.strictSame([...leaders], [1]);
+  t.strictSame(new Set(await group.settle(Promise.all(writes))), new Set(["ok"]));
   await group.stopAll();
 });
 

@@ -88,7 +88,11 @@ t.test(
     const second = at(survivors, 0);
     await second.driver.readBarrier(never);
     const seen = new Set(second.machine.texts);
-    t.same([...seen].sort(), [...texts].sort(), "a follower's read sees every acknowledged write");
+    t.strictSame(
+      [...seen].sort(),
+      [...texts].sort(),
+      "a follower's read sees every acknowledged write",
+    );
     const appends = first.driver.stats().storage.appends;
     t.ok(appends < 150, `200 entries share synced writes: ${appends}`);
 

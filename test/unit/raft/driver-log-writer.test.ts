@@ -41,12 +41,12 @@ async function written(ready: Partial<Ready>): Promise<readonly AppendBatch[]> {
 
 t.test("a commit index alone waits for the next write", async t => {
   const hardState = { ...DURABLE, commit: 8 };
-  t.same(await written({ hardState, committed: [entry("normal")] }), []);
+  t.strictSame(await written({ hardState, committed: [entry("normal")] }), []);
   const storage = new Recorder();
   const writer = new LogWriter({ storage }, DURABLE);
   await writer.write({ ...NOTHING, hardState });
   await writer.write({ ...NOTHING, entries: [entry("normal")] });
-  t.same(storage.batches, [{ snapshot: null, entries: [entry("normal")], hardState }]);
+  t.strictSame(storage.batches, [{ snapshot: null, entries: [entry("normal")], hardState }]);
   await writer.flush();
   t.equal(storage.batches.length, 1, "nothing is left to write");
 });
@@ -56,7 +56,7 @@ t.test(
   async t => {
     const hardState = { ...DURABLE, commit: 8 };
     const batches = await written({ hardState, committed: [entry("conf-change")] });
-    t.same(batches, [{ snapshot: null, entries: [], hardState }]);
+    t.strictSame(batches, [{ snapshot: null, entries: [], hardState }]);
   },
 );
 
@@ -65,7 +65,7 @@ t.test("a term and a vote are written at once", async t => {
     { ...DURABLE, term: 4 },
     { ...DURABLE, vote: 2 },
   ]) {
-    t.same(await written({ hardState }), [{ snapshot: null, entries: [], hardState }]);
+    t.strictSame(await written({ hardState }), [{ snapshot: null, entries: [], hardState }]);
   }
 });
 
@@ -75,5 +75,5 @@ t.test("waiting data is written in the end", async t => {
   const hardState = { ...DURABLE, commit: 9 };
   await writer.write({ ...NOTHING, hardState });
   await writer.flush();
-  t.same(storage.batches, [{ snapshot: null, entries: [], hardState }]);
+  t.strictSame(storage.batches, [{ snapshot: null, entries: [], hardState }]);
 });

@@ -72,7 +72,7 @@ t.test("late ticks are not repeated, and a pause skips one", async t => {
   clock.fireAt(60_100);
   t.equal(ticks, 5);
   t.match(ticker, { ticks: 6, lateTicks: 2, pauses: 1 });
-  t.same(pauses, [59_050]);
+  t.strictSame(pauses, [59_050]);
   ticker.stop();
   clock.fireAt(70_000);
   t.equal(ticks, 5);
@@ -200,7 +200,7 @@ t.test("a received entry does not keep a large block of memory alive", async t =
   const block = Buffer.alloc(64 * 1024);
   const inBlock = block.subarray(0, wire.entries.copy(block));
   const [entry] = decodeMessage({ ...wire, entries: inBlock })?.entries ?? [];
-  t.same(entry, entries[0]);
+  t.strictSame(entry, entries[0]);
   t.equal(entry?.data.buffer.byteLength, inBlock.length);
 });
 
@@ -228,8 +228,8 @@ t.test("urgent messages overtake appends, which keep their order", async t => {
         .join(" "),
     );
   }
-  t.same(batches, ["heartbeat 1 2", "3 4", "5 6"]);
-  t.same(queue.take(), []);
+  t.strictSame(batches, ["heartbeat 1 2", "3 4", "5 6"]);
+  t.strictSame(queue.take(), []);
   for (let i = 0; i < 4096; i += 1) queue.push(newMessage("heartbeat", {}));
   t.notOk(
     queue.push(newMessage("heartbeat", {})),
@@ -260,7 +260,7 @@ t.test("the commit index goes with the next append", async t => {
   t.equal(queue.size, 1, "the later of two such messages replaces the earlier one");
   queue.push(append(7));
   t.notOk(queue.canWait);
-  t.same(
+  t.strictSame(
     queue.take().map(m => [m.commit, m.entries.length]),
     [[7, 1]],
   );
@@ -269,7 +269,7 @@ t.test("the commit index goes with the next append", async t => {
   queue.push(notice(9));
   queue.push(notice(9, 2));
   t.notOk(queue.canWait);
-  t.same(
+  t.strictSame(
     queue.take().map(m => [m.term, m.commit, m.entries.length]),
     [
       [1, 9, 0],
@@ -307,7 +307,7 @@ t.test("index and term determine the result of a proposal", async t => {
 
 t.test("a membership change names its member", async t => {
   const peer = { raftId: 3, nodeId: "n3", addr: "h:1" };
-  t.same(decodePeer(encodePeer(peer)), peer);
+  t.strictSame(decodePeer(encodePeer(peer)), peer);
   t.equal(decodePeer(new Uint8Array()), null);
   t.throws(() => decodePeer(Buffer.from('{"raftId":"3"}')), { code: "data_loss" });
 });

@@ -26,7 +26,7 @@ function testText(): string {
 
 t.test("each row of the checklist names existing tests", async t => {
   const all = rows();
-  t.same(
+  t.strictSame(
     all.flatMap(({ numbers }) => numbers),
     Array.from({ length: ROWS }, (_, i) => i + 1),
   );

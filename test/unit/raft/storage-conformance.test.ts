@@ -112,8 +112,8 @@ for (const [name, place] of Object.entries(PLACES)) {
       await storage.close();
       const again = open();
       const state = await again.open(IDENTITY);
-      t.same(state?.hardState, later);
-      t.same(
+      t.strictSame(state?.hardState, later);
+      t.strictSame(
         readable(state?.entries ?? []),
         readable([entry(1, 1), ...entries(2, 3, 2), ...entries(4, 7, 3)]),
       );
@@ -134,9 +134,9 @@ for (const [name, place] of Object.entries(PLACES)) {
       await storage.close();
       const again = open();
       const state = await again.open(IDENTITY);
-      t.same(state?.snapshot, meta, "an older snapshot does not replace a newer one");
-      t.same(readable(state?.entries ?? []), readable(entries(16, 22, 2)));
-      t.same(await readSnapshot(again, meta), ["one", "two"]);
+      t.strictSame(state?.snapshot, meta, "an older snapshot does not replace a newer one");
+      t.strictSame(readable(state?.entries ?? []), readable(entries(16, 22, 2)));
+      t.strictSame(await readSnapshot(again, meta), ["one", "two"]);
       await again.append({
         ...EMPTY_BATCH,
         entries: entries(18, 18, 3),
@@ -171,8 +171,8 @@ for (const [name, place] of Object.entries(PLACES)) {
       const again = open();
       const state = await again.open(IDENTITY);
       t.match(state, { snapshot: meta, hardState });
-      t.same(readable(state?.entries ?? []), readable(entries(26, 27, 4)));
-      t.same(await readSnapshot(again, meta), ["whole"]);
+      t.strictSame(readable(state?.entries ?? []), readable(entries(26, 27, 4)));
+      t.strictSame(await readSnapshot(again, meta), ["whole"]);
       await again.close();
     });
 
@@ -183,8 +183,8 @@ for (const [name, place] of Object.entries(PLACES)) {
         await writeSnapshot(storage, metaAt(index, 1), [`at ${index}`]);
         await storage.compact(metaAt(index, 1), index);
       }
-      t.same(await readSnapshot(storage, metaAt(9, 1)), ["at 9"]);
-      t.same(await readSnapshot(storage, metaAt(6, 1)), ["at 6"]);
+      t.strictSame(await readSnapshot(storage, metaAt(9, 1)), ["at 9"]);
+      t.strictSame(await readSnapshot(storage, metaAt(6, 1)), ["at 6"]);
       await t.rejects(readSnapshot(storage, metaAt(3, 1)), { code: "data_loss" });
       await storage.close();
     });

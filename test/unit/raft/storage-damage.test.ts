@@ -97,7 +97,7 @@ t.test("an encrypted record can be read only with its key and at its place", asy
   t.throws(() => sealer.open(sealed, Buffer.from("there")), { code: "data_loss" });
   const other = new AesGcmSealer({ dek: Buffer.alloc(32, 2) });
   t.throws(() => other.open(sealed, place), { code: "data_loss" });
-  t.notSame(
+  t.strictNotSame(
     sealer.seal(Buffer.from("secret"), place),
     sealed,
     "sealing the same text twice gives different bytes",
@@ -226,7 +226,7 @@ t.test("the tables in use are complete", async t => {
   const manifest = readdirSync(dir).find(name => name.startsWith("MANIFEST")) ?? "";
   const live = liveTables(readFileSync(join(dir, manifest))) ?? [];
   const tables = readdirSync(dir).filter(name => name.endsWith(".ldb"));
-  t.same(
+  t.strictSame(
     live.map(number => `${String(number).padStart(6, "0")}.ldb`).sort(),
     tables.sort(),
     "the manifest lists exactly the tables that exist",
@@ -341,20 +341,20 @@ t.test("a log of version 1 can be read, and gets version 2 with the first write"
   await db.close();
   const storage = storageIn(dir, sealer);
   const state = await storage.open(IDENTITY);
-  t.same(
+  t.strictSame(
     state?.entries.map(one => Buffer.from(one.data).toString()),
     ["entry number 4", "entry number 5", "entry number 6"],
   );
   await storage.append({ ...EMPTY_BATCH, entries: [entry(6), entry(7)] });
   await storage.close();
   const again = storageIn(dir, sealer);
-  t.same(
+  t.strictSame(
     (await again.open(IDENTITY))?.entries.map(one => one.index),
     [4, 5, 6, 7],
   );
   await again.close();
   await db.open();
-  t.same(
+  t.strictSame(
     await db.get(VERSION_KEY),
     encodeMeta(2),
     "the new version is stored, so an older program refuses the data",
@@ -414,8 +414,8 @@ t.test("a read-only storage reads the log, and leaves its files alone", async t 
   await t.rejects(reader.append(EMPTY_BATCH), readOnly);
   await t.rejects(reader.newSnapshot(META), readOnly);
   await reader.close();
-  t.same(readdirSync(dir, { recursive: true }), files);
+  t.strictSame(readdirSync(dir, { recursive: true }), files);
   const writer = storageIn(dir);
-  t.same(await writer.open(IDENTITY), state);
+  t.strictSame(await writer.open(IDENTITY), state);
   await writer.close();
 });

@@ -129,7 +129,7 @@ t.test("every damaged byte is noticed", async t => {
     codes.add(code);
     if (code === "ok") t.fail(`the damaged byte ${at} is noticed`);
   }
-  t.same([...codes].sort(), ["data_loss", "invalid_argument"]);
+  t.strictSame([...codes].sort(), ["data_loss", "invalid_argument"]);
   for (const length of [0, 7, 15, 40, bytes.length - 21, bytes.length - 1]) {
     await t.rejects(load(bytes.subarray(0, length)), { code: "data_loss", message: /truncated/ });
   }

@@ -165,7 +165,7 @@ t.test("a restored state has the address and the keys that it was read with", as
   const group = { index: 2_000, nowMs: 3_000, founder: FOUNDER, isRestored: true, access };
   const tables = new Map(imageOfNewGroup(store.view, group).tables);
   const [restored] = tables.get("bucket") ?? [];
-  t.same(restored, { ...restored, ...access, isPaused: true, writer: 3_000 });
+  t.strictSame(restored, { ...restored, ...access, isPaused: true, writer: 3_000 });
   t.match(
     tables.get("cluster"),
     exactly([{ bucketWriter: 3_000 }]),
@@ -178,7 +178,7 @@ t.test("the log of a member becomes a group with one member, which leads at once
   await oldGroup(join(dir, "old"));
   const old = await readStoredGroup({ dir: join(dir, "old"), identity: OLD }, DEPS);
   t.match({ lastIndex: old.lastIndex, term: old.term }, { lastIndex: 13, term: 4 });
-  t.same(
+  t.strictSame(
     ids(old.view, "secrets"),
     ["acknowledged", "proposed"],
     "all entries of the old log count, also uncommitted ones",
@@ -211,9 +211,9 @@ t.test("the log of a member becomes a group with one member, which leads at once
   await eventually(() => driver.status().role === "leader", { what: "it leads", everyMs: 1 });
   const { index } = await store.submit([secret("later")], stop.signal);
   t.ok(index > 9_000);
-  t.same(ids(store.view, "secrets"), ["acknowledged", "later", "proposed"]);
-  t.same(ids(store.view, "members"), ["8"]);
-  t.same(driver.status().conf.voters, [8]);
+  t.strictSame(ids(store.view, "secrets"), ["acknowledged", "later", "proposed"]);
+  t.strictSame(ids(store.view, "members"), ["8"]);
+  t.strictSame(driver.status().conf.voters, [8]);
   stop.abort();
   await ended;
 });
@@ -237,25 +237,25 @@ t.test("the prepared log replaces the old one when node.json names it", async t 
 
   old();
   await prepareNewGroup(dir, group, { ...DEPS, identity: { unlockKey: null } });
-  t.same(names(), ["raft", "raft.next-8"]);
+  t.strictSame(names(), ["raft", "raft.next-8"]);
   await adoptNewGroup(dir, OLD.raftId);
-  t.same(
+  t.strictSame(
     names(),
     ["raft"],
     "the new group is removed if the crash came before the node belonged to it",
   );
-  t.same(readdirSync(join(dir, "raft")), ["old"]);
+  t.strictSame(readdirSync(join(dir, "raft")), ["old"]);
 
   await prepareNewGroup(dir, group, { ...DEPS, identity: { unlockKey: null } });
   await adoptNewGroup(dir, NEW.raftId);
   await adoptNewGroup(dir, NEW.raftId);
-  t.same(names(), ["raft"]);
+  t.strictSame(names(), ["raft"]);
   t.ok(readdirSync(join(dir, "raft")).includes("dek"), "the new group replaces the old one");
 
   mkdirSync(join(dir, "raft.building"));
   mkdirSync(join(dir, "raft.next-8"));
   await eraseNewGroups(dir);
-  t.same(names(), ["raft"]);
+  t.strictSame(names(), ["raft"]);
 });
 
 t.test("a returning manager learns whether it is still a member", async t => {
@@ -268,18 +268,18 @@ t.test("a returning manager learns whether it is still a member", async t => {
     const call = {} as never;
     return groupHandlers({ raft, store }).ask({ raftId, commit }, call);
   };
-  t.same(await ask(7, 900), { verdict: "member", hasLeader: true, ...end });
-  t.same(
+  t.strictSame(await ask(7, 900), { verdict: "member", hasLeader: true, ...end });
+  t.strictSame(
     await ask(9, 50),
     { verdict: "retired", hasLeader: true, ...hidden },
     "a member whose removal is applied is told so",
   );
-  t.same(
+  t.strictSame(
     await ask(9, 51),
     { verdict: "unknown", hasLeader: true, ...hidden },
     "about a member with a higher commit index nothing is certain",
   );
-  t.same(await ask(7, 1, 0), { verdict: "member", hasLeader: false, ...end });
+  t.strictSame(await ask(7, 1, 0), { verdict: "member", hasLeader: false, ...end });
 });
 
 t.test("a running manager asks about its membership only in doubt", async t => {
@@ -319,12 +319,12 @@ t.test("a removed manager is in doubt, although it can reach all others", async 
   const sure = (): boolean[] => {
     return [...group.members.values()].map(({ driver }) => hearsWholeGroup(driver));
   };
-  t.same(sure(), [true, true, true]);
+  t.strictSame(sure(), [true, true, true]);
   group.network.cut(1, 2);
-  t.same(sure(), [false, false, true]);
+  t.strictSame(sure(), [false, false, true]);
   group.network.heal();
   await group.settle(group.member(1).driver.removeMember(3, group.never));
   await group.pass(5_000);
-  t.same(sure(), [true, true, false]);
+  t.strictSame(sure(), [true, true, false]);
   await group.stopAll();
 });

@@ -95,7 +95,7 @@ t.test("the cluster port follows its setting", async t => {
     movedState(before, { listenAddr, advertiseAddr: "" }, at);
   const there = listen(state({}), "eth0:3000");
   t.match(there, { listenAddr: "10.0.0.4:3000", advertiseAddr: "10.0.0.4:3000" });
-  t.same(there.managers, ["10.0.0.4:3000", "10.0.0.7:2377"]);
+  t.strictSame(there.managers, ["10.0.0.4:3000", "10.0.0.7:2377"]);
   t.equal(listen(there, "eth0:3000"), there);
   t.equal(
     listen(there, "eth0:3000", { lo: INTERFACES.lo }),
@@ -112,7 +112,7 @@ t.test("the cluster port follows its setting", async t => {
   );
   t.equal(listen(asked, "eth0").listenAddr, "10.0.0.4:2377", "a newer setting has priority");
   const { listening: _, ...old } = asked;
-  t.same(listen(old, "eth0"), { ...old, listening: { setting: "eth0", asked: true } });
+  t.strictSame(listen(old, "eth0"), { ...old, listening: { setting: "eth0", asked: true } });
   t.throws(() => listen(state({}), "eth7"), { code: "invalid_argument" });
 });
 
@@ -128,21 +128,21 @@ t.test("the traffic of containers follows the interface that init named", async 
   t.equal(moved(fixed, "", INTERFACES), fixed);
   const file = new NodeStateFile(join(t.testdir(), "node.json"));
   await file.save(before);
-  t.same(await file.load(), before);
+  t.strictSame(await file.load(), before);
 });
 
 t.test("other settings follow the address", async t => {
   const before = state({ listenAddr: "10.0.0.4:2377" });
   const after = moved(before, "10.0.0.5", INTERFACES);
   t.equal(after.listenAddr, "10.0.0.5:2377");
-  t.same(after.managers, ["10.0.0.5:2377", "10.0.0.7:2377"]);
+  t.strictSame(after.managers, ["10.0.0.5:2377", "10.0.0.7:2377"]);
   const worker = state({ managers: ["10.0.0.7:2377"] });
   const there = moved(worker, "10.0.0.5", INTERFACES);
-  t.same(there.managers, ["10.0.0.7:2377"]);
+  t.strictSame(there.managers, ["10.0.0.7:2377"]);
   t.equal(there.listenAddr, LISTEN);
   const file = new NodeStateFile(join(t.testdir(), "node.json"));
   await Promise.all([file.save(before), file.save(worker), file.save(after)]);
-  t.same(await file.load(), after, "saves that overlap are kept in order");
+  t.strictSame(await file.load(), after, "saves that overlap are kept in order");
 });
 
 t.test("a member is found at its new address before the log contains it", async t => {

@@ -27,5 +27,5 @@ t.test("the real clock shortens only routine timers", async t => {
   const routine = sleep(realClock, 1_000, undefined, "routine").then(() => fired.push("routine"));
   const exact = sleep(realClock, 200).then(() => fired.push("exact"));
   await Promise.all([routine, exact]);
-  t.same(fired, ["routine", "exact"]);
+  t.strictSame(fired, ["routine", "exact"]);
 });

@@ -110,17 +110,17 @@ t.test("all four kinds of calls transport messages", async t => {
   const { clients, addr } = await world(t);
   t.equal(await clients.unary(EchoService.unary, addr, "hello", { signal }), "hello");
   const down = clients.serverStream(EchoService.down, addr, "a b c", { signal });
-  t.same(await collect(down), ["a", "b", "c"]);
+  t.strictSame(await collect(down), ["a", "b", "c"]);
   const up = duplex(clients.channel(addr), EchoService.up);
   await up.send("d");
   await up.send("e");
   up.end();
-  t.same(await collect(up.responses), ["d e"]);
+  t.strictSame(await collect(up.responses), ["d e"]);
   const both = duplex(clients.channel(addr));
   await both.send("x");
   await both.send("y");
   both.end();
-  t.same(await collect(both.responses), ["X", "Y"]);
+  t.strictSame(await collect(both.responses), ["X", "Y"]);
 });
 
 t.test("a node reaches itself also if only others can reach its address", async t => {
@@ -274,8 +274,8 @@ t.test("a plain stream transports messages, ends and errors", async t => {
   };
   const closed = await begin("x", "y");
   closed.end();
-  t.same(await collect(closed.responses), ["X", "Y", "bye"]);
-  t.same(await collect((await begin("a", "end", "b")).responses), ["A"]);
+  t.strictSame(await collect(closed.responses), ["X", "Y", "bye"]);
+  t.strictSame(await collect((await begin("a", "end", "b")).responses), ["A"]);
   const refused = (await begin("refuse")).responses[Symbol.asyncIterator]();
   t.equal((await refused.next()).value, "last", "a message that was sent before the end arrives");
   await t.rejects(refused.next(), {
@@ -285,7 +285,7 @@ t.test("a plain stream transports messages, ends and errors", async t => {
   });
   await t.rejects(collect((await begin("throw")).responses), { code: "data_loss" });
   await eventually(() => ended.length === 4, { what: "four ends" });
-  t.same(ended, ["over", "over", "over", "over"], "each call reports its end once");
+  t.strictSame(ended, ["over", "over", "over", "over"], "each call reports its end once");
   const given = await begin("z");
   for await (const _ of given.responses) break;
   given.cancel();
@@ -324,7 +324,7 @@ t.test("many simultaneous connections are accepted one after the other", async t
   const answers = channels.map(channel =>
     channel.unary(EchoService.unary, "hi", { signal, timeoutMs: 20_000 }),
   );
-  t.same(await Promise.all(answers), new Array(20).fill("hi"));
+  t.strictSame(await Promise.all(answers), new Array(20).fill("hi"));
   t.equal(server.connectionCount(), 20);
   const late = clients.unary(EchoService.unary, addr, "late", { signal });
   t.equal(await late, "late");
@@ -366,7 +366,7 @@ t.test("only a removed node loses its connections", async t => {
   );
   await eventually(() => server.connectionCount(nodeId) === 0, { what: "connections cut" });
   kept.end();
-  t.same(await collect(kept.responses), ["B"]);
+  t.strictSame(await collect(kept.responses), ["B"]);
   await t.rejects(clients.unary(EchoService.unary, addr, "-", { signal }), {
     code: "permission_denied",
     message: `node ${nodeId} was removed from the swarm`,
@@ -408,7 +408,7 @@ t.test("a demotion closes only the streams that managers may have", async t => {
   await other.unary(EchoService.unary, "x", { signal });
   const finished = duplex(raft);
   finished.end();
-  t.same(await collect(finished.responses), []);
+  t.strictSame(await collect(finished.responses), []);
   const open = duplex(raft);
   await open.send("a");
   await eventually(() => received.length === 1, { what: "the first message" });
@@ -446,12 +446,12 @@ t.test("both sides can get new certificates while streams are open", async t => 
   await clients.unary(EchoService.unary, addr, "-", { signal, nodeId });
   await open.send("after");
   open.end();
-  t.same(
+  t.strictSame(
     await collect(open.responses),
     ["BEFORE", "AFTER"],
     "the open stream goes on with the old certificate",
   );
-  t.same(seen, [`${first.nodeId} worker`, `${first.nodeId} manager`]);
+  t.strictSame(seen, [`${first.nodeId} worker`, `${first.nodeId} manager`]);
   const next = await TestCa.create();
   w.serverIdentity.replace(await next.identity("manager"));
   w.clientIdentity.replace(await ca.identity("worker"));
@@ -582,8 +582,8 @@ t.test("the error says what answers at the address if it is not a manager", asyn
   for (const text of ["", "host:0", "host:99999", "a b", "[::1", "-x:1"]) {
     t.throws(() => parseHostPort(text), { code: "invalid_argument" }, text);
   }
-  t.same(parseHostPort("[fe80::1]:9"), { host: "fe80::1", port: 9 });
-  t.same(parseHostPort("manager-1"), { host: "manager-1", port: 2377 });
+  t.strictSame(parseHostPort("[fe80::1]:9"), { host: "fe80::1", port: 9 });
+  t.strictSame(parseHostPort("manager-1"), { host: "manager-1", port: 2377 });
 });
 
 t.test("closing waits for calls, ends streams and then closes connections", async t => {
@@ -638,7 +638,7 @@ t.test("any node that knows the leader leads to it", async t => {
   const deps = { clock: realClock, rng: new SeededRng(1) };
   const options = { signal, timeoutMs: 0 };
   t.equal(await callLeader(call, { ...options, addrs: ["a", "b", "d"] }, deps), "led");
-  t.same(asked, ["a", "b", "c"]);
+  t.strictSame(asked, ["a", "b", "c"]);
   await t.rejects(callLeader(call, { ...options, addrs: ["w", "c"] }, deps), { message: "wrong" });
   await t.rejects(callLeader(call, { ...options, addrs: [] }, deps), { code: "unavailable" });
   let tries = 0;

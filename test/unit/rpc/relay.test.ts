@@ -39,5 +39,5 @@ t.test("a manager relays to the leader only, which sees the node's own certifica
   await call(leader.addr, follower.addr);
   await t.rejects(call(other.addr, follower.addr));
   await t.rejects(call(leader.addr, other.addr), "a manager that does not relay");
-  t.same(callers, [worker.nodeId]);
+  t.strictSame(callers, [worker.nodeId]);
 });

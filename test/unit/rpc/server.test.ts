@@ -149,7 +149,7 @@ t.test("each kind of caller has its permissions", async t => {
       await outcome(opened, "manager"),
       await outcome(elsewhere, "node"),
     ];
-    t.same(found, expected, who);
+    t.strictSame(found, expected, who);
   }
 });
 
@@ -182,7 +182,7 @@ t.test("a node whose certificate has ended may renew it", async t => {
   }
   const cut = ["unavailable", "unavailable", "unavailable"];
   const mayRenew = ["ok", "unauthenticated", "unauthenticated"];
-  t.same(found, { ended: mayRenew, future: mayRenew, replaced: cut, foreign: cut });
+  t.strictSame(found, { ended: mayRenew, future: mayRenew, replaced: cut, foreign: cut });
 });
 
 function asNode(ca: TestCa): Pick<Identity, "certPem" | "keyPem"> {
@@ -343,7 +343,7 @@ t.test("a connection without data closes without an error of TLS", async t => {
     socket.resume();
   }
   await Promise.all(closed);
-  t.same(failures, []);
+  t.strictSame(failures, []);
 });
 
 t.test("closing a channel ends its handshake", async t => {

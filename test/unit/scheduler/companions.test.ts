@@ -82,14 +82,14 @@ t.test("a task goes only to a node with room for its companion", async t => {
   world.addService("app", 1, GIB);
   world.addService("log", 1, GIB, "app");
   world.plan();
-  t.same(world.show("app"), [
+  t.strictSame(world.show("app"), [
     "1 no suitable node (insufficient resources on 1 node): " +
       "2 GiB memory requested with companions, at most 1 GiB free on n1",
   ]);
-  t.same(world.show("log"), ["1 waits for app.1 to run"]);
+  t.strictSame(world.show("log"), ["1 waits for app.1 to run"]);
   world.addNode("n2");
   world.plan();
-  t.same([...world.show("app"), ...world.show("log")], ["1 n2", "1 n2"]);
+  t.strictSame([...world.show("app"), ...world.show("log")], ["1 n2", "1 n2"]);
 });
 
 t.test("the room of a later or restarted companion stays free", async t => {
@@ -100,11 +100,11 @@ t.test("the room of a later or restarted companion stays free", async t => {
   // It is planned between the two.
   world.addService("bbb", 1, GIB);
   world.plan();
-  t.same([...world.show("app"), ...world.show("log")], ["1 n1", "1 n1"]);
+  t.strictSame([...world.show("app"), ...world.show("log")], ["1 n1", "1 n1"]);
   const [old] = world.store.view.tasksOfService("log");
   world.store.put({ op: "taskStatus", id: old?.id ?? "", status: aStatus("failed") });
   world.plan();
-  t.same(world.show("log"), ["1 n1"]);
+  t.strictSame(world.show("log"), ["1 n1"]);
   t.equal(world.store.view.tasksOfService("log").length, 2, "the companion has a second task");
   t.match(world.show("bbb"), exactly([/insufficient resources/]));
 });

@@ -137,7 +137,7 @@ t.test("nodes are found in the order of their rank", async t => {
       const expected = [...levelOf]
         .filter(([place, at]) => at > level || (at === level && place >= from))
         .sort(([placeA, a], [placeB, b]) => a - b || placeA - placeB)[0];
-      t.same(
+      t.strictSame(
         levels.next(level, from),
         expected === undefined ? null : { level: expected[1], place: expected[0] },
       );
@@ -190,7 +190,7 @@ t.test(
     t.ok(settle(world) >= 3);
     const used = new Set(placements(store.view).map(line => line.split(" ")[1]));
     const last = Array.from({ length: 9 }, (_, i) => 89_900 + 10 * i);
-    t.same([...used].sort(), [5, 20, 89_005, 89_020, ...last].map(id));
+    t.strictSame([...used].sort(), [5, 20, 89_005, 89_020, ...last].map(id));
   },
 );
 

@@ -237,7 +237,7 @@ t.test("a large service is planned in portions", async t => {
   ]);
   t.equal(settle(full), 4);
   const untold = placements(full.store.view).filter(line => !line.includes("not available"));
-  t.same(untold, [], "every task is told why it waits, in portions too");
+  t.strictSame(untold, [], "every task is told why it waits, in portions too");
 });
 
 t.test("the first plans of a leader are small", async t => {
@@ -316,8 +316,8 @@ t.test("a plan that was not applied is repeated", async t => {
   const ctx = { nowMs: clock.nowMs(), ids };
   const first = scheduler.plan(store.view, SCHEDULER_KEY, ctx);
   t.equal(first.changes.length, 3);
-  t.same(scheduler.plan(store.view, SCHEDULER_KEY, ctx).changes, first.changes);
-  t.same(scheduler.plan(store.view, "other", ctx).changes, []);
+  t.strictSame(scheduler.plan(store.view, SCHEDULER_KEY, ctx).changes, first.changes);
+  t.strictSame(scheduler.plan(store.view, "other", ctx).changes, []);
   t.ok(first.changes.every(change => change.op === "patch" && change.ifVersion !== undefined));
 });
 
@@ -331,7 +331,7 @@ t.test("an unchanged explanation is not written again", async t => {
   t.match(errOf(), /at most 1 GiB free on n0$/);
   store.put(...nodeChanges({ ...ROOMY, gib: 2 }, 1));
   const held = planOnce(world);
-  t.same(
+  t.strictSame(
     held.changes,
     [],
     "if only the numbers in the reason change, the task is not written again",

@@ -102,7 +102,7 @@ t.test("tasks with the lowest slots come first", async t => {
   put(world.store, serviceChanges({ ...sketch, replicas: 600 }, 0));
   const [version] = readAnew(world.store.view).versions();
   const slots = [...(version?.free ?? [])].map(({ slot }) => slot);
-  t.same(
+  t.strictSame(
     slots,
     Array.from({ length: 600 }, (_, i) => i + 1),
   );

@@ -66,7 +66,7 @@ t.test("rows are frozen, except in the daemon", t => {
     for (const chunk of encodeImage(stateImageOf(state))) decoder.push(chunk);
     for (const tables of [state, decoder.finish()]) {
       const node = tables.table("nodes").get("n1");
-      t.same([Object.isFrozen(node), Object.isFrozen(node?.spec)], [frozen, frozen]);
+      t.strictSame([Object.isFrozen(node), Object.isFrozen(node?.spec)], [frozen, frozen]);
     }
   }
   t.end();
@@ -86,7 +86,7 @@ t.test("a refused transaction changes nothing", t => {
   );
   t.equal(outcome, "already_exists: services s1 already exists");
   t.equal(store.digest(), before);
-  t.same(store.view.tasksOfService("s1"), []);
+  t.strictSame(store.view.tasksOfService("s1"), []);
   t.equal(store.view.serviceByName("web")?.pendingDelete, false);
   t.equal(store.view.specsOfService("s1").length, 1);
   t.end();
@@ -354,7 +354,7 @@ t.test("a snapshot is in order, and lets other work run", t => {
   }
   const ids = contents(state).match(/(?<="configs",\{"id":")c\d+/g) ?? [];
   t.equal(ids.length, rows);
-  t.same(ids, [...ids].sort());
+  t.strictSame(ids, [...ids].sort());
   const pauses = [...encodeImage(stateImageOf(state))].filter(chunk => chunk.length === 0);
   t.ok(pauses.length >= 4, "encoding a large table lets other work run in between");
   t.end();
@@ -382,7 +382,7 @@ t.test("a replayed log and a snapshot have the same state", async t => {
       t.equal(digester.digest(straight), new Digester().digest(straight));
       for (const key of ["s1"]) {
         const scan = [...straight.table("tasks").all()].filter(task => task.serviceId === key);
-        t.same(straight.tasksOfService(key), scan);
+        t.strictSame(straight.tasksOfService(key), scan);
       }
     }),
     { numRuns: 100 },

@@ -17,7 +17,7 @@ t.test("equal values have the same JSON text", async t => {
   await assertProperty(
     fc.property(fc.jsonValue({ stringUnit: "binary" }), value => {
       const text = canonicalJson(value);
-      t.same(JSON.parse(text), JSON.parse(JSON.stringify(value)));
+      t.strictSame(JSON.parse(text), JSON.parse(JSON.stringify(value)));
       t.equal(canonicalJson(reversed(value)), text);
     }),
   );

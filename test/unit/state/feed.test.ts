@@ -86,7 +86,7 @@ t.test("a reader gets the state, the leader, and then each change", async t => {
   world.store.put({ op: "create", table: "networks", row: aNetwork({ id: "n" }) });
   world.task("t1");
   const reading = world.read();
-  t.same(await reading.take(5), [
+  t.strictSame(await reading.take(5), [
     "reset 2",
     "put network n",
     "put task t1 new",
@@ -107,8 +107,8 @@ t.test("a reader continues after a break, or starts again", async t => {
   const world = new World(t);
   world.task("t1");
   world.task("t2");
-  t.same(await world.read(1).take(2), ["resumed 1", "put task t2 new 2"]);
-  t.same(await world.read(2).take(2), ["resumed 2", "status m1"]);
+  t.strictSame(await world.read(1).take(2), ["resumed 1", "put task t2 new 2"]);
+  t.strictSame(await world.read(2).take(2), ["resumed 2", "status m1"]);
   t.equal(await world.read(9).next(), "reset 2", "a reader of another cluster begins anew");
   for (let i = 0; i < 2_000; i += 1) {
     world.store.put({ op: "taskStatus", id: "t1", status: aStatus("new", { message: `${i}` }) });
@@ -129,12 +129,12 @@ t.test("a reader of another cluster starts again, whatever its index", async t =
     const { value } = await world.feed.open(1, signal, cluster).next();
     return JSON.parse(String(value).split("\n")[0] ?? "");
   };
-  t.same(await first("old"), { kind: "reset", index: 2 });
-  t.same(await first("new"), { kind: "resumed", index: 1, cluster: "new" });
+  t.strictSame(await first("old"), { kind: "reset", index: 2 });
+  t.strictSame(await first("new"), { kind: "resumed", index: 1, cluster: "new" });
   t.match(await first(""), { kind: "resumed" }, "a reader that names no cluster continues");
   const picture = new Picture();
   picture.apply({ kind: "ready", index: 7, cluster: "new" });
-  t.same(picture.continuation, { since: "7", cluster: "new" });
+  t.strictSame(picture.continuation, { since: "7", cluster: "new" });
 });
 
 t.test("readers end with the manager", async t => {
@@ -156,12 +156,12 @@ t.test("a reader that is too slow starts again", async t => {
   const world = new World(t);
   world.task("t1");
   const reading = world.read();
-  t.same(await reading.take(4), ["reset 1", "put task t1 new", "ready 1", "status m1"]);
+  t.strictSame(await reading.take(4), ["reset 1", "put task t1 new", "ready 1", "status m1"]);
   for (let i = 0; i < 1_500; i += 1) {
     world.store.put({ op: "taskStatus", id: "t1", status: aStatus("new", { message: `${i}` }) });
   }
   const words = await reading.take(3);
-  t.same(words.at(-1)?.split(" ")[0], "ready");
+  t.strictSame(words.at(-1)?.split(" ")[0], "ready");
   t.match(words[0], /^reset 1501$/);
   t.equal(await reading.next(), "status m1", "it learns at once that there is a leader");
 });
@@ -181,11 +181,11 @@ t.test("a reader's picture equals the state, also after a break", async t => {
   };
   const signal = new AbortController().signal;
   await follow(world.feed.open(null, signal), () => picture.leader === "m1");
-  t.same([picture.isWhole, picture.index, picture.tables.task.size], [true, 2, 1]);
+  t.strictSame([picture.isWhole, picture.index, picture.tables.task.size], [true, 2, 1]);
   world.store.put({ op: "delete", table: "tasks", id: "t1" });
   world.task("t2");
   await follow(world.feed.open(picture.index, signal), () => picture.index === 4);
-  t.same([...picture.tables.task.keys()], ["t2"]);
+  t.strictSame([...picture.tables.task.keys()], ["t2"]);
   t.equal(picture.tables.node.get("n1")?.id, "n1", "what did not change was not told again");
 });
 
@@ -208,13 +208,13 @@ t.test("a break between two lines of a commit loses no line", async t => {
   const rows = ["t2", "t3"].map(id => aTask({ id }));
   world.store.put(...rows.map(row => ({ op: "create", table: "tasks", row }) as const));
   await read(2);
-  t.same(
+  t.strictSame(
     [...picture.tables.task.keys()],
     ["t1", "t2"],
     "after the break the reader has read one of the two new tasks",
   );
   await read(3);
-  t.same([...picture.tables.task.keys()], ["t1", "t2", "t3"]);
+  t.strictSame([...picture.tables.task.keys()], ["t1", "t2", "t3"]);
 });
 
 /** Replaces each text of a row by its path. */
@@ -261,7 +261,7 @@ t.test("the feed contains no secrets, variables, labels or keys", async t => {
   }));
   const told: readonly FeedChange[] = changesOf({ events } as unknown as Commit);
   const paths = new Set(JSON.stringify(told).match(/(?<=MARK )[^"]+/g));
-  t.same([...paths].sort(), [
+  t.strictSame([...paths].sort(), [
     "configs.id",
     "configs.spec.Name",
     "networks.id",

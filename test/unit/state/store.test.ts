@@ -98,10 +98,10 @@ async function* stream(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array
 
 t.test("submit resolves when the log has applied the transaction", async t => {
   const { store, raft } = newStore();
-  t.same(await store.submit([node("n1")], signal), { index: 1 });
+  t.strictSame(await store.submit([node("n1")], signal), { index: 1 });
   t.match(store.view.table("nodes").get("n1"), { version: 1, createdAtMs: 5000 });
   await t.rejects(store.submit([node("n1")], signal), { code: "already_exists" });
-  t.same(await store.submit([node("n2")], signal), { index: 3 });
+  t.strictSame(await store.submit([node("n2")], signal), { index: 3 });
   raft.failWith = new SwarmError("not_leader", "this node is not the leader");
   await t.rejects(store.submit([node("n3")], signal), { code: "not_leader" });
   const unattached = new ReplicatedStore({}, { clock: new VirtualClock(), logger: silentLogger });
@@ -125,11 +125,11 @@ t.test("members of the Raft group are rows", t => {
   store.onCommit(commit => seen.push(`${commit.index}:${commit.events[0]?.table}`));
   store.applyMember(1, { op: "put", peer });
   store.applyMember(2, { op: "put", peer: { ...peer, addr: "10.0.0.9:2377" } });
-  t.same(store.members(), [{ ...peer, addr: "10.0.0.9:2377" }]);
+  t.strictSame(store.members(), [{ ...peer, addr: "10.0.0.9:2377" }]);
   store.applyMember(3, { op: "remove", peer });
   store.applyMember(4, { op: "remove", peer });
-  t.same(store.members(), []);
-  t.same(seen, ["1:members", "2:members", "3:members"]);
+  t.strictSame(store.members(), []);
+  t.strictSame(seen, ["1:members", "2:members", "3:members"]);
   t.equal(store.view.index, 4);
   t.end();
 });
@@ -159,7 +159,7 @@ t.test("a snapshot has the state of its request", async t => {
   t.equal(view.table("configs").size, 300);
   t.equal(restored, 1);
   const data = encodeTransaction({ nowMs: 5000, changes: [node("n1")] });
-  t.same(other.store.apply({ index: 301, data }), { ok: true, index: 301 });
+  t.strictSame(other.store.apply({ index: 301, data }), { ok: true, index: 301 });
   await t.rejects(other.store.restore(stream(chunks.slice(0, 1)), 300), { code: "data_loss" });
   await t.rejects(other.store.restore(stream(chunks), 299), { code: "data_loss" });
   t.equal(view.table("nodes").size, 1, "a refused snapshot leaves the state alone");
@@ -187,16 +187,16 @@ t.test("watches deliver whole commits in order, or report a gap", async t => {
   };
   const fastEvents = fast[Symbol.asyncIterator]();
   const slowEvents = slow[Symbol.asyncIterator]();
-  t.same(await take(fastEvents, 4), ["1:a1,b1", "2:a2,b2", "3:a3,b3", "4:a4,b4"]);
+  t.strictSame(await take(fastEvents, 4), ["1:a1,b1", "2:a2,b2", "3:a3,b3", "4:a4,b4"]);
   t.equal((await take(slowEvents, 1))[0], "resync");
   await store.submit([node("n9")], signal);
   await store.submit([{ op: "delete", table: "nodes", id: "nobody" }], signal);
-  t.same(await take(fastEvents, 1), ["5:n9"]);
+  t.strictSame(await take(fastEvents, 1), ["5:n9"]);
   const rest = await take(slowEvents, 1);
-  t.same(rest, ["5:n9"]);
+  t.strictSame(rest, ["5:n9"]);
   fast.close();
-  t.same(await take(fastEvents, 1), ["end"]);
-  t.same(await take(closed[Symbol.asyncIterator](), 1), ["end"]);
+  t.strictSame(await take(fastEvents, 1), ["end"]);
+  t.strictSame(await take(closed[Symbol.asyncIterator](), 1), ["end"]);
   slow.close();
   t.doesNotThrow(() => store.watch({ maxCommits: 1 }));
 });
@@ -211,7 +211,7 @@ t.test("a failing listener does not disturb others", async t => {
   await store.submit([node("n1")], signal);
   stop();
   await store.submit([node("n2")], signal);
-  t.same(seen, [1]);
+  t.strictSame(seen, [1]);
 });
 
 t.test("former members leave nothing behind", async t => {
@@ -232,5 +232,5 @@ t.test("former members leave nothing behind", async t => {
     before,
     "the size of the state does not depend on the number of changes",
   );
-  t.same(store.members(), []);
+  t.strictSame(store.members(), []);
 });

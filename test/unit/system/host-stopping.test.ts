@@ -3,7 +3,7 @@ import { isHostStopping } from "../../../src/system/host-stopping.ts";
 
 t.test("whether the whole host shuts down", async t => {
   const says = (text: string): Promise<boolean> => isHostStopping({ run: async () => text });
-  t.same(await Promise.all(["stopping\n", "running\n", "degraded\n", ""].map(says)), [
+  t.strictSame(await Promise.all(["stopping\n", "running\n", "degraded\n", ""].map(says)), [
     ...[true, false, false, false],
   ]);
   const fails = { run: () => Promise.reject(new Error("no shell")) };

@@ -30,7 +30,7 @@ t.test("the host's addresses are those that Node.js reads", { skip }, async t =>
     "link add asleep type veth peer name asleep2",
     "addr add 203.0.113.1/24 dev asleep",
   ]);
-  t.same(own, node);
+  t.strictSame(own, node);
   t.match(own, {
     "lo:second": exactly([{ address: "192.0.2.7", prefixBits: 27, internal: true }]),
     asleep: undefined,
@@ -38,5 +38,5 @@ t.test("the host's addresses are those that Node.js reads", { skip }, async t =>
 });
 
 t.test("a host without addresses has no interfaces", { skip }, async t => {
-  t.same(await readAfter([]), { own: {}, node: {} });
+  t.strictSame(await readAfter([]), { own: {}, node: {} });
 });

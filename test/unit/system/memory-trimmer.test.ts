@@ -38,5 +38,5 @@ t.test("garbage in a small heap is collected, without a warning in the log", asy
   // V8's memory reducer collects once after the start, whatever the trimmer does.
   const args = [...DAEMON_FLAGS, "--no-memory-reducer", program];
   const ended = spawnSync(process.execPath, args, { encoding: "utf8", env: plainEnv() });
-  t.same([ended.stdout, ended.stderr], ["collected", ""]);
+  t.strictSame([ended.stdout, ended.stderr], ["collected", ""]);
 });

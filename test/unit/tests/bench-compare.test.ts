@@ -64,8 +64,10 @@ t.test("a part that fails loses only its own figures", async t => {
       if (name === "broken") throw new Error("no leader");
     });
   }
-  t.same(results.failed, ["broken"]);
-  t.same(new Results(file, () => undefined).figures, { swarmd: { first: ms(1), last: ms(1) } });
+  t.strictSame(results.failed, ["broken"]);
+  t.strictSame(new Results(file, () => undefined).figures, {
+    swarmd: { first: ms(1), last: ms(1) },
+  });
 });
 
 t.test("only the marked blocks of a page are written", async t => {

@@ -51,13 +51,13 @@ t.test("acknowledged writes", async t => {
   const refused = { ...later, outcome: "refused" } as const;
 
   await t.test("an acknowledged object exists", async t => {
-    t.same(broken([CREATED], { "service/app": "w1" }), []);
+    t.strictSame(broken([CREATED], { "service/app": "w1" }), []);
     t.match(
       broken([CREATED], {}),
       exactly([{ rule: WRITE_RULE, text: /app is absent at m2.*"w1"/ }]),
     );
     const updated = [CREATED, write("service/app", "w2", later)];
-    t.same(broken(updated, { "service/app": "w2" }), []);
+    t.strictSame(broken(updated, { "service/app": "w2" }), []);
     t.match(
       broken(updated, { "service/app": "w1" }),
       exactly([{ rule: WRITE_RULE }]),
@@ -67,7 +67,7 @@ t.test("acknowledged writes", async t => {
 
   await t.test("a removed object does not exist", async t => {
     const removed = [CREATED, write("service/app", null, later)];
-    t.same(broken(removed, {}), []);
+    t.strictSame(broken(removed, {}), []);
     t.match(
       broken(removed, { "service/app": "w1" }),
       exactly([{ rule: WRITE_RULE }]),
@@ -77,7 +77,7 @@ t.test("acknowledged writes", async t => {
 
   await t.test("a refused object does not exist", async t => {
     const created = write("secret/s", "w1", { ...refused, action: "create" });
-    t.same(broken([created], {}), []);
+    t.strictSame(broken([created], {}), []);
     t.match(broken([created], { "secret/s": "w1" }), exactly([{ rule: WRITE_RULE }]));
     const updated = [CREATED, write("service/app", "w2", refused)];
     t.match(broken(updated, { "service/app": "w2" }), exactly([{ rule: WRITE_RULE }]));
@@ -85,8 +85,8 @@ t.test("acknowledged writes", async t => {
 
   await t.test("an object with an unknown write has the old or the new value", async t => {
     const updated = [CREATED, write("service/app", "w2", unknown)];
-    t.same(broken(updated, { "service/app": "w1" }), []);
-    t.same(broken(updated, { "service/app": "w2" }), []);
+    t.strictSame(broken(updated, { "service/app": "w1" }), []);
+    t.strictSame(broken(updated, { "service/app": "w2" }), []);
     t.match(broken(updated, { "service/app": "w3" }), exactly([{ rule: WRITE_RULE }]));
     t.match(broken(updated, {}), exactly([{ rule: WRITE_RULE }]));
   });
@@ -97,7 +97,7 @@ t.test("acknowledged writes", async t => {
       write("service/app", "w2", unknown),
       write("service/app", "w3", { startMs: 3_000 }),
     ];
-    t.same(broken(updated, { "service/app": "w3" }), []);
+    t.strictSame(broken(updated, { "service/app": "w3" }), []);
     t.match(broken(updated, { "service/app": "w2" }), exactly([{ rule: WRITE_RULE }]));
   });
 
@@ -107,8 +107,8 @@ t.test("acknowledged writes", async t => {
       write("service/app", null, unknown),
       write("service/app", "w3", { startMs: 3_000 }),
     ];
-    t.same(broken(writes, { "service/app": "w3" }), []);
-    t.same(broken(writes, {}), []);
+    t.strictSame(broken(writes, { "service/app": "w3" }), []);
+    t.strictSame(broken(writes, {}), []);
   });
 
   await t.test("only one of two updates of one version succeeds", async t => {
@@ -119,8 +119,8 @@ t.test("acknowledged writes", async t => {
       broken([CREATED, one, two], final),
       exactly([{ rule: WRITE_RULE, text: /app version 7/ }]),
     );
-    t.same(broken([CREATED, { ...one, outcome: "unknown" }, two], final), []);
-    t.same(broken([CREATED, one, { ...two, base: 8 }], final), []);
+    t.strictSame(broken([CREATED, { ...one, outcome: "unknown" }, two], final), []);
+    t.strictSame(broken([CREATED, one, { ...two, base: 8 }], final), []);
   });
 
   await t.test("an object without a request is a fault", async t => {
@@ -136,7 +136,7 @@ t.test("acknowledged writes", async t => {
       write("service/app", "w2", unknown),
       read("service/app", "w2", { startMs: 3_000 }),
     ];
-    t.same(broken(seen, { "service/app": "w2" }), []);
+    t.strictSame(broken(seen, { "service/app": "w2" }), []);
     t.match(broken(seen, { "service/app": "w1" }), exactly([{ rule: WRITE_RULE }]));
   });
 });
@@ -148,8 +148,8 @@ t.test("reads are linearizable", async t => {
     read("service/app", value, { startMs: 3_000, via: "m3" }),
   ];
   const final = { "service/app": "w2" };
-  t.same(broken(after("w2"), final), []);
-  t.same(broken(after(undefined), final), [], "a read without an answer is not a violation");
+  t.strictSame(broken(after("w2"), final), []);
+  t.strictSame(broken(after(undefined), final), [], "a read without an answer is not a violation");
   t.match(broken(after("w1"), final), exactly([{ rule: READ_RULE, text: /through m3 gave "w1"/ }]));
   t.match(broken(after(null), final), exactly([{ rule: READ_RULE, text: /gave absent/ }]));
 });
@@ -169,15 +169,15 @@ t.test("a minority refuses writes promptly", async t => {
     checkQuorumLoss(history({ requests, faults: [LOSS] })).map(one => `${one.rule}: ${one.text}`);
   const inside = { startMs: 11_000, endMs: 16_000, via: "m3" };
   const refused = { ...inside, outcome: "refused" } as const;
-  t.same(rules([write("config/p", "w1", refused)]), []);
+  t.strictSame(rules([write("config/p", "w1", refused)]), []);
   t.match(rules([write("config/p", "w1", inside)]), exactly([/^G8.*was granted though/]));
   t.match(rules([read("config/p", "w1", inside)]), exactly([/^G8.*was granted though/]));
-  t.same(
+  t.strictSame(
     rules([write("config/p", "w1", { ...inside, endMs: 20_500 })]),
     [],
     "a write that ends after the heal is not a violation",
   );
-  t.same(
+  t.strictSame(
     rules([write("config/p", "w1", { ...inside, startMs: 9_000 })]),
     [],
     "a write that began before the loss is not a violation",
@@ -189,19 +189,23 @@ t.test("a minority refuses writes promptly", async t => {
     exactly([/answered/]),
     "a manager that is cut off must answer in time",
   );
-  t.same(
+  t.strictSame(
     rules([write("config/p", "w1", { ...slow, via: "m1" })]),
     [],
     "a killed manager need not answer",
   );
-  t.same(
+  t.strictSame(
     rules([write("config/p", "w1", { ...slow, via: "" })]),
     [],
     "an operator may try until the quorum is back",
   );
   const busy = { requests: [write("config/p", "w1", slow)], faults: [LOSS] };
   const lag = (atMs: number) => history({ ...busy, lags: [{ atMs, lateMs: 1_500 }] });
-  t.same(checkQuorumLoss(lag(12_000)), [], "an answer is not late if the machine stood still");
+  t.strictSame(
+    checkQuorumLoss(lag(12_000)),
+    [],
+    "an answer is not late if the machine stood still",
+  );
   t.equal(
     checkQuorumLoss(lag(1_000)).length,
     1,
@@ -212,19 +216,19 @@ t.test("a minority refuses writes promptly", async t => {
 
 t.test("times without a quorum", async t => {
   const managers = ["m1", "m2", "m3"];
-  t.same(withoutQuorum(managers, [LOSS]).at(0), { fromMs: 10_000, toMs: 20_000 });
+  t.strictSame(withoutQuorum(managers, [LOSS]).at(0), { fromMs: 10_000, toMs: 20_000 });
   const first = fault("leader-kill", [{ kind: "kill", host: "m1" }], 0, 10_000);
   const second = fault("follower-cut", [{ kind: "cut", host: "m2" }], 4_000, 20_000);
-  t.same(withoutQuorum(managers, [first, second]), [{ fromMs: 4_000, toMs: 10_000 }]);
-  t.same(withoutQuorum(managers, [first]), []);
+  t.strictSame(withoutQuorum(managers, [first, second]), [{ fromMs: 4_000, toMs: 10_000 }]);
+  t.strictSame(withoutQuorum(managers, [first]), []);
   const again = fault("leader-pause", [{ kind: "pause", host: "m1" }], 4_000, 20_000);
-  t.same(
+  t.strictSame(
     withoutQuorum(managers, [first, again]),
     [],
     "two faults of the same manager take one manager away",
   );
   const worker = fault("worker-cut", [{ kind: "cut", host: "w1" }], 4_000, 20_000);
-  t.same(withoutQuorum(managers, [first, worker]), []);
+  t.strictSame(withoutQuorum(managers, [first, worker]), []);
 });
 
 function causes(
@@ -240,51 +244,55 @@ function causes(
 
 t.test("ends of containers", async t => {
   await t.test("a stop without a reason is a fault", async t => {
-    t.same(causes([container({ end: stopped(30_000) })]), [null]);
+    t.strictSame(causes([container({ end: stopped(30_000) })]), [null]);
     const [violation] = checkContainers(
       history({ requests: [CREATED], containers: [container({ end: stopped(30_000) })] }),
     );
     t.match(violation, { rule: /^G4/, text: /service app.* on w1 was stopped, exit code 0/ });
-    t.same(causes([container()]), [], "a container that runs needs no cause");
+    t.strictSame(causes([container()]), [], "a container that runs needs no cause");
   });
 
   await t.test("the failure of a leader is not a reason to stop a container", async t => {
     const faults = [fault("leader-kill", [{ kind: "kill", host: "m1" }], 20_000, 40_000)];
-    t.same(causes([container({ end: stopped(30_000) })], { faults }), [null]);
+    t.strictSame(causes([container({ end: stopped(30_000) })], { faults }), [null]);
   });
 
   await t.test("removal", async t => {
     const removal = write("service/app", null, { startMs: 29_000 });
     const end = stopped(30_000);
-    t.same(causes([container({ end })], { requests: [CREATED, removal] }), ["service removed"]);
+    t.strictSame(causes([container({ end })], { requests: [CREATED, removal] }), [
+      "service removed",
+    ]);
     const early = container({ end: stopped(20_000) });
-    t.same(
+    t.strictSame(
       causes([early], { requests: [CREATED, removal] }),
       [null],
       "a request after the end is not a cause",
     );
     const refused = { ...removal, outcome: "refused" } as const;
-    t.same(causes([container({ end })], { requests: [CREATED, refused] }), [null]);
+    t.strictSame(causes([container({ end })], { requests: [CREATED, refused] }), [null]);
     const unknown = { ...removal, outcome: "unknown" } as const;
-    t.same(causes([container({ end })], { requests: [CREATED, unknown] }), ["service removed"]);
+    t.strictSame(causes([container({ end })], { requests: [CREATED, unknown] }), [
+      "service removed",
+    ]);
     const other = { ...removal, key: "service/other" };
-    t.same(causes([container({ end })], { requests: [CREATED, other] }), [null]);
+    t.strictSame(causes([container({ end })], { requests: [CREATED, other] }), [null]);
   });
 
   await t.test("update", async t => {
     const shape = { ...SHAPE, generation: 2 };
     const update = write("service/app", "w2", { startMs: 29_000, shape });
     const requests = [CREATED, update];
-    t.same(causes([container({ end: stopped(30_000) })], { requests }), ["service updated"]);
+    t.strictSame(causes([container({ end: stopped(30_000) })], { requests }), ["service updated"]);
     const fresh = container({ end: stopped(30_000), generation: 2 });
-    t.same(
+    t.strictSame(
       causes([fresh], { requests }),
       [null],
       "a container of the new version has no cause to end",
     );
     const relabel = write("service/app", "w3", { startMs: 29_000, shape: SHAPE });
     const relabelled = { requests: [CREATED, relabel] };
-    t.same(
+    t.strictSame(
       causes([container({ end: stopped(30_000) })], relabelled),
       [null],
       "a change of labels is not a cause",
@@ -297,15 +305,15 @@ t.test("ends of containers", async t => {
     const requests = [CREATED, scale];
     const one = container({ end: stopped(30_000) });
     const two = container({ end: stopped(31_000) });
-    t.same(causes([one], { requests }), ["service scaled down"]);
-    t.same(causes([one, two], { requests }), ["service scaled down", null]);
-    t.same(
+    t.strictSame(causes([one], { requests }), ["service scaled down"]);
+    t.strictSame(causes([one, two], { requests }), ["service scaled down", null]);
+    t.strictSame(
       causes([container({ end: stopped(20_000) })], { requests }),
       [null],
       "a request after the end is not a cause",
     );
     const up = write("service/app", "w3", { startMs: 29_500, shape: { ...SHAPE, replicas: 4 } });
-    t.same(
+    t.strictSame(
       causes([one, two], { requests: [CREATED, up] }),
       [null, null],
       "scaling up is not a cause",
@@ -323,22 +331,26 @@ t.test("ends of containers", async t => {
   await t.test("a fault of the host's Engine or power", async t => {
     const off = fault("worker-poweroff", [{ kind: "poweroff", host: "w1" }], 29_000, 32_000);
     const unseen = { fromMs: 28_000, toMs: 33_000, exitCode: null, asked: false };
-    t.same(causes([container({ end: unseen })], { faults: [off] }), ["engine or host down"]);
+    t.strictSame(causes([container({ end: unseen })], { faults: [off] }), ["engine or host down"]);
     const elsewhere = container({ host: "w2", end: unseen });
-    t.same(
+    t.strictSame(
       causes([elsewhere], { faults: [off] }),
       [null],
       "the fault of another host is not a cause",
     );
     const late = container({ end: stopped(60_000) });
-    t.same(causes([late], { faults: [off] }), [null], "a fault long before the end is not a cause");
+    t.strictSame(
+      causes([late], { faults: [off] }),
+      [null],
+      "a fault long before the end is not a cause",
+    );
     const engine = fault(
       "worker-engine-restart",
       [{ kind: "engine-restart", host: "w1" }],
       29_000,
       32_000,
     );
-    t.same(causes([container({ end: stopped(29_500) })], { faults: [engine] }), [
+    t.strictSame(causes([container({ end: stopped(29_500) })], { faults: [engine] }), [
       "engine or host down",
     ]);
   });
@@ -351,52 +363,56 @@ t.test("ends of containers", async t => {
         downs: [{ host: "w1", atMs: downMs }],
       });
       const end = stopped(41_000);
-      t.same(causes([container({ end })], lost(40_000)), ["node lost"]);
-      t.same(
+      t.strictSame(causes([container({ end })], lost(40_000)), ["node lost"]);
+      t.strictSame(
         causes([container({ end })], { ...lost(40_000), downs: [] }),
         [null],
         "the loss of a node that was never marked as down is not a cause",
       );
-      t.same(
+      t.strictSame(
         causes([container({ end })], { ...lost(40_000), faults: [] }),
         [null],
         "a node that is marked as down without a fault is not a cause",
       );
-      t.same(
+      t.strictSame(
         causes([container({ end })], lost(24_000, 24_000)),
         [null],
         "a fault that is too short is not a cause",
       );
-      t.same(
+      t.strictSame(
         causes([container({ end })], lost(24_000, 24_000, "cut")),
         ["node lost"],
         "a node that was cut off long enough is a cause",
       );
-      t.same(
+      t.strictSame(
         causes([container({ end })], lost(24_000, 22_000, "cut")),
         [null],
         "a node that was marked as down too early is not a cause",
       );
-      t.same(
+      t.strictSame(
         causes([container({ end })], lost(40_000, 22_000)),
         [null],
         "a node that was marked as down too early is not a cause",
       );
-      t.same(
+      t.strictSame(
         causes([container({ end })], lost(40_000, 42_000)),
         [null],
         "an end before the node was marked as down has no cause",
       );
       const other = container({ host: "w2", end });
-      t.same(causes([other], lost(40_000)), [null], "the loss of another node is not a cause");
+      t.strictSame(
+        causes([other], lost(40_000)),
+        [null],
+        "the loss of another node is not a cause",
+      );
       const fresh = container({ startedMs: 47_000, end: stopped(48_000) });
-      t.same(
+      t.strictSame(
         causes([fresh], lost(40_000)),
         [null],
         "a container that began after the node's return has no cause",
       );
       const late = container({ end: stopped(200_000) });
-      t.same(
+      t.strictSame(
         causes([late], lost(40_000)),
         [null],
         "an end long after the node's return has no cause",
@@ -408,23 +424,25 @@ t.test("ends of containers", async t => {
     const drain = write("node/w1", "w8", { startMs: 20_000, availability: "drain" });
     const active = write("node/w1", "w9", { startMs: 30_000, availability: "active" });
     const requests = [CREATED, drain, active];
-    t.same(causes([container({ end: stopped(21_000) })], { requests }), ["node drained"]);
-    t.same(
+    t.strictSame(causes([container({ end: stopped(21_000) })], { requests }), ["node drained"]);
+    t.strictSame(
       causes([container({ end: stopped(19_000) })], { requests }),
       [null],
       "a drain after the end is not a cause",
     );
-    t.same(
+    t.strictSame(
       causes([container({ end: stopped(90_000) })], { requests }),
       [null],
       "a drain long before the end is not a cause",
     );
     const other = container({ host: "w2", end: stopped(21_000) });
-    t.same(causes([other], { requests }), [null], "the drain of another node is not a cause");
+    t.strictSame(causes([other], { requests }), [null], "the drain of another node is not a cause");
     const refused = [CREATED, { ...drain, outcome: "refused" } as const];
-    t.same(causes([container({ end: stopped(21_000) })], { requests: refused }), [null]);
+    t.strictSame(causes([container({ end: stopped(21_000) })], { requests: refused }), [null]);
     const open = [CREATED, drain, { ...active, outcome: "unknown" } as const];
-    t.same(causes([container({ end: stopped(90_000) })], { requests: open }), ["node drained"]);
+    t.strictSame(causes([container({ end: stopped(90_000) })], { requests: open }), [
+      "node drained",
+    ]);
   });
 
   await t.test("a job that had completed on a silent host is stopped", async t => {
@@ -434,17 +452,21 @@ t.test("ends of containers", async t => {
     const second = container({ startedMs: 29_000, end: stopped(30_000) });
     const cut = fault("worker-cut", [{ kind: "cut", host: "w2" }], 19_500, 28_000);
     const given = { requests: [scheduled], faults: [cut] };
-    t.same(causes([first, second], given), ["ended by itself", "completed elsewhere"]);
-    t.same(causes([first, second], { ...given, faults: [] }), ["ended by itself", null]);
-    t.same(causes([first, second], { faults: [cut] }), [null, null], "the service is not a job");
+    t.strictSame(causes([first, second], given), ["ended by itself", "completed elsewhere"]);
+    t.strictSame(causes([first, second], { ...given, faults: [] }), ["ended by itself", null]);
+    t.strictSame(
+      causes([first, second], { faults: [cut] }),
+      [null, null],
+      "the service is not a job",
+    );
   });
 
   await t.test("a container of a job ends by itself", async t => {
     const mortal = { ...CREATED, shape: { ...SHAPE, mode: "mortal" } } as const;
     const itself = { fromMs: 30_000, toMs: 30_000, exitCode: 3, asked: false };
-    t.same(causes([container({ end: itself })], { requests: [mortal] }), ["ended by itself"]);
-    t.same(causes([container({ end: stopped(30_000) })], { requests: [mortal] }), [null]);
-    t.same(
+    t.strictSame(causes([container({ end: itself })], { requests: [mortal] }), ["ended by itself"]);
+    t.strictSame(causes([container({ end: stopped(30_000) })], { requests: [mortal] }), [null]);
+    t.strictSame(
       causes([container({ end: itself })]),
       [null],
       "a service whose tasks do not end by themselves has no cause",
@@ -468,18 +490,18 @@ t.test("copies of a slot", async t => {
     checkHomes(history({ requests: [CREATED], ...given, containers })).map(({ rule }) => rule);
   const first = one(10_000, 30_000);
 
-  t.same(
+  t.strictSame(
     copies([first, one(30_100, null, { host: "w2" })]),
     [],
     "two tasks that follow each other are not a violation",
   );
-  t.same(copies([first, one(25_000, null, { host: "w2" })]), [COPIES_RULE]);
-  t.same(
+  t.strictSame(copies([first, one(25_000, null, { host: "w2" })]), [COPIES_RULE]);
+  t.strictSame(
     copies([one(10_000, null), one(25_000, null)]),
     [COPIES_RULE],
     "two tasks that run side by side are a violation",
   );
-  t.same(
+  t.strictSame(
     copies([first, one(25_000, null, { name: "app.2.x" })]),
     [],
     "tasks of different slots are not a violation",
@@ -490,47 +512,47 @@ t.test("copies of a slot", async t => {
     downs: [{ host: "w1", atMs: downMs }],
   });
   const elsewhere = one(25_000, null, { host: "w2" });
-  t.same(
+  t.strictSame(
     copies([first, elsewhere], lost(29_000)),
     [],
     "a second task is allowed after the loss of the first one's node",
   );
   const stateful = { ...CREATED, shape: { ...SHAPE, mode: "stateful" } } as const;
   const kept = { ...lost(29_000), requests: [stateful] };
-  t.same(
+  t.strictSame(
     copies([first, elsewhere], kept),
     [COPIES_RULE],
     "a stateful service may not have a second task while its node is lost",
   );
-  t.same(
+  t.strictSame(
     homes([first, elsewhere], kept),
     [HOME_RULE],
     "a stateful service may not leave the node of its volume",
   );
-  t.same(homes([first, one(25_000, null)], kept), []);
-  t.same(
+  t.strictSame(homes([first, one(25_000, null)], kept), []);
+  t.strictSame(
     homes([first, elsewhere], lost(29_000)),
     [],
     "a service that is not stateful may change its node",
   );
   const rejoin = { kind: "rejoin", host: "w1" } as const;
   const left = { ...kept, faults: [fault("worker-rejoin", [rejoin], 22_000, 24_000)] };
-  t.same(
+  t.strictSame(
     homes([first, elsewhere], left),
     [],
     "a stateful service may move after its host has left the cluster",
   );
-  t.same(
+  t.strictSame(
     homes([first, elsewhere, one(50_000, null)], left),
     [HOME_RULE],
     "after the move it may not return",
   );
-  t.same(
+  t.strictSame(
     copies([first, elsewhere], lost(15_000)),
     [COPIES_RULE],
     "the node was lost for too short a time",
   );
-  t.same(
+  t.strictSame(
     copies([first, elsewhere], lost(29_000, 26_000)),
     [COPIES_RULE],
     "the second task has started too early",
@@ -538,22 +560,22 @@ t.test("copies of a slot", async t => {
 
   const rebooted = one(31_000, 33_000);
   const since = one(32_000, null, { host: "w2" });
-  t.same(
+  t.strictSame(
     copies([rebooted, since], lost(29_000)),
     [],
     "the task of a rebooted node may run until the node is told to stop it",
   );
-  t.same(copies([rebooted, since], { ...lost(29_000), downs: [] }), [COPIES_RULE]);
+  t.strictSame(copies([rebooted, since], { ...lost(29_000), downs: [] }), [COPIES_RULE]);
 
   const stays = one(10_000, null, { host: "w2" });
   const back = one(30_000, 31_000);
-  t.same(
+  t.strictSame(
     copies([stays, back], lost(29_000)),
     [],
     "the old task may run until its node is told to stop it",
   );
-  t.same(copies([stays, back], lost(15_000)), [COPIES_RULE]);
-  t.same(
+  t.strictSame(copies([stays, back], lost(15_000)), [COPIES_RULE]);
+  t.strictSame(
     copies([stays, one(30_000, null)], lost(29_000)),
     [COPIES_RULE],
     "the old task must stop after its node is back",
@@ -563,34 +585,38 @@ t.test("copies of a slot", async t => {
   const startFirst = { ...CREATED, shape: { ...SHAPE, order: "start-first" } } as const;
   const onReturned = one(30_000, null, { generation: 2 });
   const updatedThen = { ...lost(29_000), requests: [startFirst] };
-  t.same(
+  t.strictSame(
     copies([stays, onReturned], updatedThen),
     [],
     "an update may begin on a node that is back",
   );
-  t.same(copies([first, updated]), [COPIES_RULE], "with stop-first, two tasks are a violation");
-  t.same(
+  t.strictSame(
+    copies([first, updated]),
+    [COPIES_RULE],
+    "with stop-first, two tasks are a violation",
+  );
+  t.strictSame(
     copies([first, updated], { requests: [startFirst] }),
     [],
     "with start-first, two tasks are allowed during an update",
   );
-  t.same(
+  t.strictSame(
     copies([first, elsewhere], { requests: [startFirst] }),
     [COPIES_RULE],
     "without an update, start-first allows no second task",
   );
 
   const down = write("service/app", "w2", { startMs: 20_000, shape: { ...SHAPE, replicas: 0 } });
-  t.same(
+  t.strictSame(
     copies([first, one(25_000, null)], { requests: [CREATED, down] }),
     [],
     "a slot that was given up may have another task",
   );
   const late = { ...down, startMs: 26_000 };
-  t.same(copies([first, one(25_000, null)], { requests: [CREATED, late] }), [COPIES_RULE]);
+  t.strictSame(copies([first, one(25_000, null)], { requests: [CREATED, late] }), [COPIES_RULE]);
 
   const off = fault("worker-poweroff", [{ kind: "poweroff", host: "w1" }], 12_000, 28_000);
-  t.same(
+  t.strictSame(
     copies([first, one(15_000, null)], { faults: [off] }),
     [],
     "the end of a task on a host without power may be reported late",
@@ -601,12 +627,12 @@ t.test("nodes that were cut off", async t => {
   const cut = fault("worker-cut", [{ kind: "cut", host: "w1" }], 10_000, 13_000);
   const pause = fault("worker-pause", [{ kind: "pause", host: "w1" }], 15_000, 20_000);
   const both = history({ faults: [cut, pause] });
-  t.same(
+  t.strictSame(
     silences("w1", both),
     [{ fromMs: 10_000, toMs: 20_000 }],
     "overlapping silences count as one",
   );
-  t.same(silences("w2", both), []);
+  t.strictSame(silences("w2", both), []);
 
   const parted = fault(
     "partition",
@@ -622,7 +648,7 @@ t.test("nodes that were cut off", async t => {
   );
   t.equal(silences("m1", history({ faults })).length, 0, "the leader always hears itself");
   const m2 = [{ atMs: 0, host: "m2", term: 2 }];
-  t.same(
+  t.strictSame(
     silences("w1", history({ faults, leaders: m2 })),
     [],
     "a node that is cut off from a follower only is not silent",
@@ -636,7 +662,7 @@ t.test("nodes that were cut off", async t => {
   t.equal(back(14_500), 14_500, "the silence ends when the node has a session again");
   t.equal(back(11_000), 42_000, "an earlier session does not end the silence");
   t.equal(back(90_000), 42_000, "a session long after the fault does not extend the silence");
-  t.same(
+  t.strictSame(
     merged(
       [
         { fromMs: 5, toMs: 6 },
@@ -747,7 +773,7 @@ t.test("summary", async t => {
     faults: [kill, late],
     containers: [container({ end: stopped(30_000) }), container()],
   });
-  t.same(
+  t.strictSame(
     [...longestGaps(run)],
     [
       ["leader-kill", 7_000],

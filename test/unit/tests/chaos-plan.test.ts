@@ -80,8 +80,8 @@ function tooMuch(active: readonly Fault[]): readonly string[] {
 t.test("faults", async t => {
   await t.test("the seed determines the faults", async t => {
     const ignore = (): void => undefined;
-    t.same(play(7, 200, ignore), play(7, 200, ignore));
-    t.notSame(play(7, 200, ignore), play(8, 200, ignore));
+    t.strictSame(play(7, 200, ignore), play(7, 200, ignore));
+    t.strictNotSame(play(7, 200, ignore), play(8, 200, ignore));
   });
 
   await t.test("a run of three minutes has nearly all kinds of faults", async t => {
@@ -99,14 +99,14 @@ t.test("faults", async t => {
     for (let seed = 0; seed < 20; seed++) {
       play(seed, 600, active => faults.push(...tooMuch(active).map(one => `${seed}: ${one}`)));
     }
-    t.same(faults, []);
+    t.strictSame(faults, []);
     const twice = {
       kind: "leader-kill",
       blows: [{ kind: "kill", host: "m1" }],
       holdMs: 1,
     } as const;
     const other = { ...twice, blows: [{ kind: "kill", host: "m2" }] } as const;
-    t.same(tooMuch([twice, other]), ["managers m1 m2"]);
+    t.strictSame(tooMuch([twice, other]), ["managers m1 m2"]);
   });
 
   await t.test("a lost quorum returns in time, and stays for a while", async t => {
@@ -122,7 +122,7 @@ t.test("faults", async t => {
     for (const loss of losses) {
       t.ok(loss.holdMs <= MAX_QUORUM_LOSS_MS);
     }
-    t.same([...new Set(losses.map(loss => touched([loss]).size))].sort(), [2, 3]);
+    t.strictSame([...new Set(losses.map(loss => touched([loss]).size))].sort(), [2, 3]);
   });
 
   await t.test("faults of leaders hit the leader, faults of followers another manager", async t => {
@@ -179,7 +179,7 @@ function intents(objects: readonly KnownObject[], count = 300): readonly Intent[
 t.test("requests", async t => {
   await t.test("an empty cluster gets services first", async t => {
     const kinds = new Set(intents([]).map(one => (one.do === "create" ? one.kind : one.do)));
-    t.same([...kinds].sort(), ["config", "secret", "service"]);
+    t.strictSame([...kinds].sort(), ["config", "secret", "service"]);
   });
 
   await t.test("a run sends all kinds of requests", async t => {
@@ -203,7 +203,7 @@ t.test("requests", async t => {
         (one.do === "create" && one.kind === "service" && one.shape.replicas > 0) ||
         (one.do === "scale" && one.replicas > MAX_REPLICAS_TOTAL),
     );
-    t.same(grows, []);
+    t.strictSame(grows, []);
   });
 
   await t.test("an object with a pending request gets no second one", async t => {
@@ -251,7 +251,7 @@ t.test("the meaning of answers", async t => {
 });
 
 t.test("command line", async t => {
-  t.same(parseChaosArgs([]), {
+  t.strictSame(parseChaosArgs([]), {
     minutes: 3,
     seed: DEFAULT_SEED,
     keep: false,
@@ -261,7 +261,7 @@ t.test("command line", async t => {
     sick: false,
     rounds: [],
   });
-  t.same(parseChaosArgs(["--minutes", "0.5", "--seed", "42", "--keep"]), {
+  t.strictSame(parseChaosArgs(["--minutes", "0.5", "--seed", "42", "--keep"]), {
     minutes: 0.5,
     seed: 42,
     keep: true,

@@ -86,26 +86,31 @@ t.test("data", async t => {
     readings: [{ atMs: 8_000, contents: { sqlite } }],
   });
   const restore = { stores: ["sqlite"], toMs: 1_500, startMs: 3_000, endMs: 4_000 } as const;
-  t.same(broken(read(1, 2, 5)), []);
-  t.same(broken(read(1, 2, 5, FOREIGN_RECORD)), ["data"]);
-  t.same(broken(read(1, 5)), ["data"]);
-  t.same(broken({ ...read(1, 5), restores: [restore] }), []);
-  t.same(broken({ ...read(5), restores: [restore] }), ["data"], "before the named time");
-  t.same(broken({ ...read(1), restores: [restore] }), ["data"], "after the restore");
-  t.same(broken({ ...read(1, 5), restores: [{ ...restore, stores: ["uploads"] }] }), ["data"]);
+  t.strictSame(broken(read(1, 2, 5)), []);
+  t.strictSame(broken(read(1, 2, 5, FOREIGN_RECORD)), ["data"]);
+  t.strictSame(broken(read(1, 5)), ["data"]);
+  t.strictSame(broken({ ...read(1, 5), restores: [restore] }), []);
+  t.strictSame(broken({ ...read(5), restores: [restore] }), ["data"], "before the named time");
+  t.strictSame(broken({ ...read(1), restores: [restore] }), ["data"], "after the restore");
+  t.strictSame(broken({ ...read(1, 5), restores: [{ ...restore, stores: ["uploads"] }] }), [
+    "data",
+  ]);
 });
 
 t.test("one writer", async t => {
   const by = (servers: string) => ({
     visits: [...servers].map((server, i) => visit(i, { server })),
   });
-  t.same(broken(by("aabb")), []);
-  t.same(broken(by("aba")), ["one writer"]);
-  t.same(broken({ containers: [container(0), container(10), container(5, { host: "m2" })] }), []);
-  t.same(broken({ containers: [container(0), container(5)] }), ["one writer"]);
+  t.strictSame(broken(by("aabb")), []);
+  t.strictSame(broken(by("aba")), ["one writer"]);
+  t.strictSame(
+    broken({ containers: [container(0), container(10), container(5, { host: "m2" })] }),
+    [],
+  );
+  t.strictSame(broken({ containers: [container(0), container(5)] }), ["one writer"]);
   const again = container(40, { containerId: "c0" });
-  t.same(broken({ containers: [container(0), again] }), []);
-  t.same(broken({ containers: [container(0), container(20, { host: "m2" }), again] }), [
+  t.strictSame(broken({ containers: [container(0), again] }), []);
+  t.strictSame(broken({ containers: [container(0), container(20, { host: "m2" }), again] }), [
     "old containers",
   ]);
 });
@@ -114,67 +119,75 @@ t.test("backups", async t => {
   const visits = [visit(1), visit(2), visit(3, { target: "uploads" })];
   const of = (sqlite: number[], uploads: number[], error = "") =>
     broken({ visits, backups: [{ atMs: 1_500, contents: { sqlite, uploads }, error }] });
-  t.same([of([1], []), of([1, 2], [3])], [[], []]);
-  t.same(of([], []), ["backups"], "older than listed");
-  t.same(of([1], [3]), ["backups"], "two moments");
-  t.same(of([1], [], "malformed"), ["backups"]);
+  t.strictSame([of([1], []), of([1, 2], [3])], [[], []]);
+  t.strictSame(of([], []), ["backups"], "older than listed");
+  t.strictSame(of([1], [3]), ["backups"], "two moments");
+  t.strictSame(of([1], [], "malformed"), ["backups"]);
 });
 
 t.test("exit codes", async t => {
   const of = (...commands: Partial<Command>[]) =>
     broken({ rounds: rounds({ commands: commands.map(command) }) });
   const stale = { seen: { version: "1" } };
-  t.same(of({}), []);
-  t.same(of(stale), ["exit codes"]);
-  t.same(of(stale, {}), [], "another user may have changed it");
-  t.same(of(stale, { startMs: 6_000 }), ["exit codes"], "but not later");
+  t.strictSame(of({}), []);
+  t.strictSame(of(stale), ["exit codes"]);
+  t.strictSame(of(stale, {}), [], "another user may have changed it");
+  t.strictSame(of(stale, { startMs: 6_000 }), ["exit codes"], "but not later");
   const undo = { ...stale, action: "undo", line: "rollback --data", startMs: 4_000 } as const;
-  t.same(of(undo, { endMs: 1_000 }), [], "an undo depends on the releases of another user");
-  t.same(of(undo, { endMs: 1_000, action: "undo" }), ["exit codes"], "its own are known");
+  t.strictSame(of(undo, { endMs: 1_000 }), [], "an undo depends on the releases of another user");
+  t.strictSame(of(undo, { endMs: 1_000, action: "undo" }), ["exit codes"], "its own are known");
   const scale = (replicas: string) => ({
     effect: { version: "2", replicas: "3" },
     seen: { replicas },
   });
   const restore = { action: "restore-project", effect: {} } as const;
-  t.same(of(scale("0"), restore), [], "a restore stops the services");
-  t.same([of(scale("0")), of(scale("2"), restore)], [["exit codes"], ["exit codes"]]);
-  t.same(of({ effect: { version: "broken" }, seen: {} }), ["exit codes"]);
-  t.same(of({ effect: {} }), ["exit codes"], "a side effect");
-  t.same(of({ code: 1, output: "no leader" }), ["exit codes"]);
-  t.same([of({ code: 1, output: "the release goes on" }), of({ code: null })], [[], []]);
+  t.strictSame(of(scale("0"), restore), [], "a restore stops the services");
+  t.strictSame([of(scale("0")), of(scale("2"), restore)], [["exit codes"], ["exit codes"]]);
+  t.strictSame(of({ effect: { version: "broken" }, seen: {} }), ["exit codes"]);
+  t.strictSame(of({ effect: {} }), ["exit codes"], "a side effect");
+  t.strictSame(of({ code: 1, output: "no leader" }), ["exit codes"]);
+  t.strictSame([of({ code: 1, output: "the release goes on" }), of({ code: null })], [[], []]);
 });
 
 t.test("truth", async t => {
   const visits = [0, 100, 400].map(second => visit(second, { error: "503" }));
   const named = [{ atMs: 140_000, problems: ["host/1"] }];
   const resolved = [...named, { atMs: 300_000, problems: [] }];
-  t.same(broken({ visits, statuses: named, messages: named }), []);
-  t.same(broken({ visits: visits.slice(0, 2) }), [], "within the delay");
-  t.same(broken({ visits }), ["truth", "truth"]);
-  t.same(broken({ visits, statuses: named, messages: resolved }), ["truth"], "resolved too early");
+  t.strictSame(broken({ visits, statuses: named, messages: named }), []);
+  t.strictSame(broken({ visits: visits.slice(0, 2) }), [], "within the delay");
+  t.strictSame(broken({ visits }), ["truth", "truth"]);
+  t.strictSame(
+    broken({ visits, statuses: named, messages: resolved }),
+    ["truth"],
+    "resolved too early",
+  );
   const after = rest("2", ["tasks/1"]);
-  t.same(broken({ rounds: rounds({ after }) }), ["truth"], "a false alarm");
-  t.same(broken({ rounds: rounds({ after, fault: POWER_CUT }) }), []);
+  t.strictSame(broken({ rounds: rounds({ after }) }), ["truth"], "a false alarm");
+  t.strictSame(broken({ rounds: rounds({ after, fault: POWER_CUT }) }), []);
   const ending = { ...rest("1"), atMs: 400_000, leftovers: [] };
-  t.same(broken({ ending, statuses: resolved, messages: resolved }), []);
-  t.same(broken({ ending, statuses: resolved, messages: named }), ["truth"], "never resolved");
+  t.strictSame(broken({ ending, statuses: resolved, messages: resolved }), []);
+  t.strictSame(
+    broken({ ending, statuses: resolved, messages: named }),
+    ["truth"],
+    "never resolved",
+  );
 });
 
 t.test("releases", async t => {
   const visits = [visit(1, { target: "page", error: "502" })];
   const containers = [container(0, { role: "migration", isKilled: true })];
-  t.same(broken({ visits, rounds: rounds() }), ["releases"]);
-  t.same(broken({ visits, rounds: rounds({}, "down-up") }), []);
-  t.same(broken({ containers, rounds: rounds() }), ["releases"]);
-  t.same(broken({ visits, containers, rounds: rounds({ fault: POWER_CUT }) }), []);
-  t.same(broken({ rounds: rounds({ after: rest("broken-2") }) }), ["releases"]);
+  t.strictSame(broken({ visits, rounds: rounds() }), ["releases"]);
+  t.strictSame(broken({ visits, rounds: rounds({}, "down-up") }), []);
+  t.strictSame(broken({ containers, rounds: rounds() }), ["releases"]);
+  t.strictSame(broken({ visits, containers, rounds: rounds({ fault: POWER_CUT }) }), []);
+  t.strictSame(broken({ rounds: rounds({ after: rest("broken-2") }) }), ["releases"]);
 });
 
 t.test("rest", async t => {
   const ending = { ...rest("1"), atMs: 0, leftovers: [] };
-  t.same(broken({ ending }), []);
+  t.strictSame(broken({ ending }), []);
   for (const wrong of [{ isWorking: false }, { problems: ["disk/1"] }, { leftovers: ["a lock"] }])
-    t.same(broken({ ending: { ...ending, ...wrong } }), ["rest"]);
+    t.strictSame(broken({ ending: { ...ending, ...wrong } }), ["rest"]);
 });
 
 t.test("a seed gives one plan, which soon has all actions and faults", async t => {
@@ -183,10 +196,13 @@ t.test("a seed gives one plan, which soon has all actions and faults", async t =
     return Array.from({ length: 25 }, () => all.next().value);
   };
   const plan = planOf(1);
-  t.same(plan, planOf(1));
-  t.notSame(plan, planOf(2));
-  t.same(new Set(plan.flatMap(({ steps }) => steps.map(({ action }) => action))), new Set(ACTIONS));
-  t.same(new Set(plan.flatMap(({ fault }) => fault?.kind ?? [])), new Set(FAULTS));
+  t.strictSame(plan, planOf(1));
+  t.strictNotSame(plan, planOf(2));
+  t.strictSame(
+    new Set(plan.flatMap(({ steps }) => steps.map(({ action }) => action))),
+    new Set(ACTIONS),
+  );
+  t.strictSame(new Set(plan.flatMap(({ fault }) => fault?.kind ?? [])), new Set(FAULTS));
 });
 
 t.test("a fault that comes after the command has not met it", async t => {
@@ -198,16 +214,16 @@ t.test("a fault that comes after the command has not met it", async t => {
 t.test("promise: a failover that status names works, with the home's files", async t => {
   const faulty = { startMs: 0, endMs: 1, wasPromised: true };
   const cut = { fault: POWER_CUT, faulty };
-  t.same(broken({ rounds: rounds({ ...cut, hasFailedOver: true }) }), []);
-  t.same(broken({ rounds: rounds(cut) }), ["promise"]);
-  t.same(broken({ rounds: rounds(cut, "drain") }), []);
+  t.strictSame(broken({ rounds: rounds({ ...cut, hasFailedOver: true }) }), []);
+  t.strictSame(broken({ rounds: rounds(cut) }), ["promise"]);
+  t.strictSame(broken({ rounds: rounds(cut, "drain") }), []);
   const link = { fault: { ...POWER_CUT, kind: "one-link" } } as const;
-  t.same(broken({ rounds: rounds(link) }), []);
-  t.same(broken({ rounds: rounds({ ...link, hasFailedOver: true }) }), ["promise"]);
+  t.strictSame(broken({ rounds: rounds(link) }), []);
+  t.strictSame(broken({ rounds: rounds({ ...link, hasFailedOver: true }) }), ["promise"]);
   const audit = { atMs: 0, isPromised: true, hasImage: true, original: "a", copy: "a" };
-  t.same(broken({ audits: [audit, { ...audit, isPromised: false, hasImage: false }] }), []);
-  t.same(broken({ audits: [{ ...audit, hasImage: false }] }), ["promise"]);
-  t.same(broken({ audits: [{ ...audit, copy: "b" }] }), ["promise"]);
+  t.strictSame(broken({ audits: [audit, { ...audit, isPromised: false, hasImage: false }] }), []);
+  t.strictSame(broken({ audits: [{ ...audit, hasImage: false }] }), ["promise"]);
+  t.strictSame(broken({ audits: [{ ...audit, copy: "b" }] }), ["promise"]);
 });
 
 t.test("an undo leaves all stores at the one instant that it has named", async t => {
@@ -216,9 +232,9 @@ t.test("an undo leaves all stores at the one instant that it has named", async t
   const restores = [{ stores, toMs: 2_000, startMs: 40_000, endMs: 41_000, isOneMoment: true }];
   const after = (postgres: number[], uploads: number[]) =>
     broken({ visits, restores, readings: [{ atMs: 50_000, contents: { postgres, uploads } }] });
-  t.same([after([1], [2]), after([1, 3], [2])], [[], []]);
-  t.same(after([1, 3], []), ["undo"], "a row lacks its file");
-  t.same(after([1, 3], [2, 4, 30]), ["undo"], "a store has not gone back");
+  t.strictSame([after([1], [2]), after([1, 3], [2])], [[], []]);
+  t.strictSame(after([1, 3], []), ["undo"], "a row lacks its file");
+  t.strictSame(after([1, 3], [2, 4, 30]), ["undo"], "a store has not gone back");
 });
 
 t.test("an undo that was undone excuses missing records only until then", async t => {
@@ -227,7 +243,7 @@ t.test("an undo that was undone excuses missing records only until then", async 
   const restores = [{ ...undo, stores: ["sqlite"] as const }];
   const backupAt = (atMs: number) =>
     broken({ visits, restores, backups: [{ atMs, contents: { sqlite: [1] }, error: "" }] });
-  t.same([backupAt(6_000), backupAt(9_000)], [[], ["backups"]]);
+  t.strictSame([backupAt(6_000), backupAt(9_000)], [[], ["backups"]]);
 });
 
 t.test("a second undo takes back the first, unless another release came between", async t => {
@@ -259,15 +275,15 @@ t.test("restarts of a service delay the end of its alarm, but not for ever", asy
   const messages = [{ atMs: 0, problems: ["tasks/1"] }];
   const until = (atMs: number, played: PlayedRound[]) =>
     broken({ messages, rounds: played, ending: { ...rest("2"), atMs, leftovers: [] } });
-  t.same(until(90_000, []), ["truth"]);
-  t.same(until(90_000, rounds()), []);
-  t.same(until(200_000, rounds()), ["truth"]);
+  t.strictSame(until(90_000, []), ["truth"]);
+  t.strictSame(until(90_000, rounds()), []);
+  t.strictSame(until(200_000, rounds()), ["truth"]);
 });
 
 t.test("only just after a wrong clock may a backup look old", async t => {
   const jump = rounds({ fault: { ...POWER_CUT, kind: "clock-jump" } });
   const named = (key: string, endMs: number) =>
     broken({ rounds: [...jump, ...rounds({ after: rest("2", [key]), endMs })] });
-  t.same(named("backup/db", 30_000), []);
-  t.same([named("backup/db", 90_000), named("tasks/1", 30_000)], [["truth"], ["truth"]]);
+  t.strictSame(named("backup/db", 30_000), []);
+  t.strictSame([named("backup/db", 90_000), named("tasks/1", 30_000)], [["truth"], ["truth"]]);
 });

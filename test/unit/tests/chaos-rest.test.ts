@@ -70,10 +70,10 @@ function nodesWith(hostname: string, change: Partial<NodeSeen>): ClusterSeen["no
 }
 
 t.test("the state after a run", async t => {
-  t.same(unrest(seen(), HOSTS), []);
+  t.strictSame(unrest(seen(), HOSTS), []);
   const history = [...TASKS, task("t0", { desired: "shutdown", state: "failed", slot: 1 })];
   const left = [...CONTAINERS, containerOf("t0", { running: false })];
-  t.same(
+  t.strictSame(
     unrest(seen({ tasks: history, containers: left }), HOSTS),
     [],
     "ended tasks and their containers are not unrest",
@@ -146,7 +146,7 @@ t.test("global services run once on each node", async t => {
   const nodes = ["w1", "w2"];
   const tasks = nodes.map((host, i) => task(`t${i + 1}`, { slot: 0, nodeId: `id-${host}` }));
   const service = { ...SERVICE, mode: "global", replicas: 0, workersOnly: true } as const;
-  t.same(unrest(seen({ services: [service], tasks }), HOSTS), []);
+  t.strictSame(unrest(seen({ services: [service], tasks }), HOSTS), []);
   const everywhere = { ...service, workersOnly: false };
   t.match(unrest(seen({ services: [everywhere], tasks }), HOSTS), exactly([/2 wanted, not 5/]));
   const same = tasks.map(one => ({ ...one, nodeId: "id-w1" }));
@@ -161,7 +161,7 @@ t.test("managers are compared object by object", async t => {
     ["x", "1"],
     ["y", "2"],
   ]);
-  t.same(
+  t.strictSame(
     differences(
       "/tasks",
       new Map([

@@ -33,7 +33,7 @@ function findings(runaway: Partial<Runaway>, ...failedAtMs: readonly number[]): 
 }
 
 t.test("the rule of space refuses each wrong history", async t => {
-  t.same(findings({}, 110_000), []);
+  t.strictSame(findings({}, 110_000), []);
   t.match(findings({}, 50_000), exactly([/but no disk was full/]));
   t.match(
     findings({ freeMb: { ...FREE, failed: 500 } }),

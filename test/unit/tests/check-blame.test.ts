@@ -10,7 +10,7 @@ function findings(kind: string, blamed: string[], visits: object[] = []) {
 }
 
 t.test("the sick host must be named, and no other", async t => {
-  t.same(findings("hung-disk", ["m2"]), []);
+  t.strictSame(findings("hung-disk", ["m2"]), []);
   t.match(findings("hung-disk", []), exactly([/status does not name it/]));
   t.match(findings("hung-disk", ["m2", "m3"]), exactly([/blames m3, which is healthy/]));
 });
@@ -20,6 +20,6 @@ t.test("a hung proxy must be named only if visitors keep failing", async t => {
     startMs: 1 + i * 10_000,
     error: "timeout",
   }));
-  t.same(findings("hung-proxy", [], failed.slice(0, 3)), []);
+  t.strictSame(findings("hung-proxy", [], failed.slice(0, 3)), []);
   t.match(findings("hung-proxy", [], failed), exactly([/status does not name it/]));
 });

@@ -33,7 +33,7 @@ $: 1
 
 t.test("only the blocks for a console are run", async t => {
   const place = { heading: "A page", machine: "" };
-  t.same(consoleCommands(PAGE), [
+  t.strictSame(consoleCommands(PAGE), [
     { ...place, line: 4, command: "docker node ls", output: ["ID    HOSTNAME", "…"] },
     { ...place, line: 7, command: "export A=1", output: [] },
   ]);
@@ -41,7 +41,7 @@ t.test("only the blocks for a console are run", async t => {
 
 t.test("a block in a numbered step names its machines", async t => {
   const output = ["No problems.", "# not a heading"];
-  t.same(consoleCommands(PAGE, "shellsession"), [
+  t.strictSame(consoleCommands(PAGE, "shellsession"), [
     { line: 23, heading: "Steps", machine: "m1", command: "swarmd status", output },
     { line: 27, heading: "Steps", machine: "m2", command: "true", output: [] },
   ]);

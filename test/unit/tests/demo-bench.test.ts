@@ -15,15 +15,15 @@ t.test("quantiles are samples of the nearest rank", async t => {
   t.equal(quantile([1, 2, 3], 0.99), 3);
   t.equal(quantile([7], 0.99), 7);
   t.ok(Number.isNaN(quantile([], 0.5)));
-  t.same([median([3, 1, 2]), median([4, 1, 3, 2])], [2, 2.5], "the median favours no side");
+  t.strictSame([median([3, 1, 2]), median([4, 1, 3, 2])], [2, 2.5], "the median favours no side");
 });
 
 t.test("the interval of a median has the ranks of the sign test's table", async t => {
   const ranks = (count: number): number[] => Array.from({ length: count }, (_, i) => count - i);
   t.equal(medianInterval(ranks(4)), null);
-  t.same(medianInterval(ranks(9)), [2, 8]);
-  t.same(medianInterval(ranks(18)), [5, 14]);
-  t.same(medianInterval(ranks(45)), [16, 30]);
+  t.strictSame(medianInterval(ranks(9)), [2, 8]);
+  t.strictSame(medianInterval(ranks(18)), [5, 14]);
+  t.strictSame(medianInterval(ranks(45)), [16, 30]);
 });
 
 t.test("the Raft benchmark shows the medians of its rounds", async t => {
@@ -33,8 +33,8 @@ t.test("the Raft benchmark shows the medians of its rounds", async t => {
   };
   const rounds = [row("a", 100, 3), row("b", 50, 7), row("b", 70, 5), row("a", 400, 1)];
   const [a, b] = medians([...rounds, row("a", 200, 2), row("b", 60, 6)]);
-  t.same([a?.rates.count, a?.rates.p50Ms, a?.range], [200, 2, [50, 200]]);
-  t.same([b?.rates.count, b?.rates.p50Ms, b?.range], [60, 6, [25, 35]]);
+  t.strictSame([a?.rates.count, a?.rates.p50Ms, a?.range], [200, 2, [50, 200]]);
+  t.strictSame([b?.rates.count, b?.rates.p50Ms, b?.range], [60, 6, [25, 35]]);
   t.match(raftTable(medians(rounds)), /a +50 +50 - 200 /);
 });
 
@@ -195,7 +195,7 @@ t.test("a failed attempt names the state of the task and the host", async t => {
       outages: [{ host: "w2", fromMs: 10, toMs: 20 }],
     },
   );
-  t.same(
+  t.strictSame(
     [...causes],
     [
       ["refused: the task was being stopped by the update", 2],

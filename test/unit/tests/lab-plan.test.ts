@@ -29,19 +29,19 @@ const MAX_INTERFACE_NAME = 15;
 
 t.test("arguments", async t => {
   t.test("make a command", async t => {
-    t.same(parseArgs(["exec", "m1", "--", "ip", "-o", "addr"]), {
+    t.strictSame(parseArgs(["exec", "m1", "--", "ip", "-o", "addr"]), {
       verb: "exec",
       hosts: ["m1"],
       flags: {},
       rest: ["ip", "-o", "addr"],
     });
-    t.same(parseArgs(["partition", "m1", "w2", "--one-way"]).flags, { "one-way": true });
-    t.same(parseArgs(["logs", "-f", "m1", "-n", "20"]).flags, { follow: true, lines: "20" });
+    t.strictSame(parseArgs(["partition", "m1", "w2", "--one-way"]).flags, { "one-way": true });
+    t.strictSame(parseArgs(["logs", "-f", "m1", "-n", "20"]).flags, { follow: true, lines: "20" });
     const up = parseArgs(["up", "--managers=5", "--engine-arg", "-D", "--engine-arg=-l=debug"]);
     t.equal(countFlag(up.flags, "managers", 3), 5);
     t.equal(countFlag(up.flags, "workers", 2), 2);
-    t.same(listFlag(up.flags, "engine-arg"), ["-D", "-l=debug"]);
-    t.same(listFlag(up.flags, "daemon-arg"), []);
+    t.strictSame(listFlag(up.flags, "engine-arg"), ["-D", "-l=debug"]);
+    t.strictSame(listFlag(up.flags, "daemon-arg"), []);
   });
 
   const refused: readonly (readonly [args: string, message: RegExp])[] = [
@@ -103,7 +103,7 @@ t.test("addresses and names", async t => {
     });
     t.match(planHost("w2"), { addr: "10.77.0.102", role: "worker", mac: "02:77:00:00:00:66" });
     t.match(planHost("w1", "10.0.0.0/16"), { addr: "10.0.0.101", prefixBits: 16 });
-    t.same(
+    t.strictSame(
       all.map(host => planHost(host.name)),
       all,
     );
@@ -142,8 +142,8 @@ t.test("addresses and names", async t => {
 });
 
 t.test("a partition has one direction or two", async t => {
-  t.same(blockedPairs("m1", "m2", true), ['"m1" . "m2"']);
-  t.same(blockedPairs("m1", "m2", false), ['"m1" . "m2"', '"m2" . "m1"']);
+  t.strictSame(blockedPairs("m1", "m2", true), ['"m1" . "m2"']);
+  t.strictSame(blockedPairs("m1", "m2", false), ['"m1" . "m2"', '"m2" . "m1"']);
 });
 
 t.test("a cluster is whole when every host is a ready node in its role", async t => {
@@ -202,7 +202,7 @@ t.test("a cluster is formed by init and joins", async t => {
     },
   });
   await formCluster([fake("m1", "manager"), fake("m2", "manager"), fake("w1", "worker")]);
-  t.same(calls.sort(), [
+  t.strictSame(calls.sort(), [
     "m1 init --advertise-addr addr-m1",
     "m1 join-token -q manager",
     "m1 join-token -q worker",

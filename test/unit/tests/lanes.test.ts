@@ -21,8 +21,8 @@ t.test("all results count, in any order", async t => {
     return (await answers[index]) ?? outcome(0, 0);
   });
   t.match(sum, { passed: 111, failed: 2 });
-  t.same(sum.leftOut.map(({ name }) => name).sort(), ["test 1", "test 10", "test 100"]);
-  t.same(started, [0, 1, 2], "the steps start in their order");
+  t.strictSame(sum.leftOut.map(({ name }) => name).sort(), ["test 1", "test 10", "test 100"]);
+  t.strictSame(started, [0, 1, 2], "the steps start in their order");
 });
 
 t.test("one busy step runs beside those that wait", async t => {
@@ -38,13 +38,13 @@ t.test("one busy step runs beside those that wait", async t => {
     ends.set(name, result);
     return result.promise;
   });
-  t.same([...ends.keys()], ["unit 1", "lab 1", "lab 2"]);
+  t.strictSame([...ends.keys()], ["unit 1", "lab 1", "lab 2"]);
   await end("unit 1");
-  t.same([...ends.keys()], ["lab 1", "lab 2", "unit 2"]);
+  t.strictSame([...ends.keys()], ["lab 1", "lab 2", "unit 2"]);
   await end("lab 1");
-  t.same([...ends.keys()], ["lab 2", "unit 2", "lab 3"]);
+  t.strictSame([...ends.keys()], ["lab 2", "unit 2", "lab 3"]);
   await end("lab 2");
-  t.same(
+  t.strictSame(
     [...ends.keys()],
     ["unit 2", "lab 3", "unit 3"],
     "unit tests take the places that labs leave",

@@ -21,13 +21,13 @@ ok 2 - overlay networks # SKIP ${NO_LAB}
 # { total: 5, pass: 3, fail: 1, skip: 1 }
 `;
   const leftOut = [{ name: "a.test.ts: overlay networks", reason: NO_LAB }];
-  t.same(outcomeOfFile("a.test.ts", 1, output), { passed: 3, failed: 1, leftOut });
+  t.strictSame(outcomeOfFile("a.test.ts", 1, output), { passed: 3, failed: 1, leftOut });
 });
 
 t.test("a file without tests to run is listed as left out", async t => {
   const output = `ok 1 - up # SKIP ${NO_LAB}\nok 2 - down # SKIP ${NO_LAB}\n`;
   const leftOut = [{ name: "a.test.ts", reason: NO_LAB }];
-  t.same(outcomeOfFile("a.test.ts", 0, output), { passed: 0, failed: 0, leftOut });
+  t.strictSame(outcomeOfFile("a.test.ts", 0, output), { passed: 0, failed: 0, leftOut });
 });
 
 t.test("a test file that ends early or runs nothing has failed", async t => {
@@ -64,7 +64,7 @@ t.test("the output of a process is divided by its files", async t => {
   const first = { file: "a.test.ts", code: 0, ms: 12 };
   const second = { file: "b.test.ts", code: 1, ms: 7 };
   const output = `ok 1 - up\n${endOfFile(first)}\nnot ok 1 - down\n${endOfFile(second)}\nok 1 - crash\n`;
-  t.same(outputsOfFiles(output), {
+  t.strictSame(outputsOfFiles(output), {
     ended: [
       { ...first, output: "ok 1 - up\n" },
       { ...second, output: "not ok 1 - down\n" },

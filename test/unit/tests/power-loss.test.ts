@@ -119,5 +119,8 @@ t.test("a loss of power at any step of init", async t => {
     await node.close();
   });
   t.ok(disks.length > 10, `the test has enough writes: ${disks.length}`);
-  t.same(await startsFrom(disks, async disk => [await open(disk, addr)]), ["inactive", "active"]);
+  t.strictSame(await startsFrom(disks, async disk => [await open(disk, addr)]), [
+    "inactive",
+    "active",
+  ]);
 });

@@ -20,7 +20,7 @@ t.test(
   async t => {
     const short = select(STAGES, [], false);
     t.equal(short?.isShort, true);
-    t.same(
+    t.strictSame(
       [...stepsOf(short?.stages), ...LONG_FILES].sort(),
       [...levels("check", "unit", "process"), ...SHORT_E2E].sort(),
     );
@@ -29,17 +29,17 @@ t.test(
 
 t.test("CI has a fixed set, and each end-to-end file that it names", async t => {
   const whole = levels("check", "unit", "process", "chaos", "integration");
-  t.same([...stepsOf(select(STAGES, [], true)?.stages)].sort(), [...whole, ...CI_E2E].sort());
-  t.same(levels("chaos"), ["chaos, 3 minutes", "chaos, a project's life"]);
+  t.strictSame([...stepsOf(select(STAGES, [], true)?.stages)].sort(), [...whole, ...CI_E2E].sort());
+  t.strictSame(levels("chaos"), ["chaos, 3 minutes", "chaos, a project's life"]);
 });
 
 t.test("--all runs everything but the virtual machines, and --only whole levels", async t => {
-  t.same(
+  t.strictSame(
     [...stepsOf(select(STAGES, ["--all"], true)?.stages), ...levels("kernel")],
     stepsOf(STAGES),
   );
-  t.same(stepsOf(select(STAGES, ["--only", "e2e,sim"], false)?.stages), levels("sim", "e2e"));
-  t.same(
+  t.strictSame(stepsOf(select(STAGES, ["--only", "e2e,sim"], false)?.stages), levels("sim", "e2e"));
+  t.strictSame(
     levels("sim"),
     [
       "containers",

@@ -2,7 +2,7 @@ import t from "tap";
 import { parseSimArgs, USAGE } from "../../sim/args.ts";
 
 t.test("the simulator's command line", async t => {
-  t.same(parseSimArgs([]), {
+  t.strictSame(parseSimArgs([]), {
     kind: "seeds",
     project: false,
     standby: false,
@@ -19,7 +19,7 @@ t.test("the simulator's command line", async t => {
     ticks: 20,
     trace: true,
   });
-  t.same(parseSimArgs(["--mutants", "--only", "a,b", "--suites", "sim", "--seed", "7"]), {
+  t.strictSame(parseSimArgs(["--mutants", "--only", "a,b", "--suites", "sim", "--seed", "7"]), {
     kind: "mutants",
     project: false,
     standby: false,
@@ -29,7 +29,7 @@ t.test("the simulator's command line", async t => {
     seeds: 300,
     ticks: 3_000,
   });
-  t.same(parseSimArgs(["--help"]), { kind: "help" });
+  t.strictSame(parseSimArgs(["--help"]), { kind: "help" });
   t.match(USAGE, /--until-failure/);
   for (const bad of [
     ["--seed", "x"],

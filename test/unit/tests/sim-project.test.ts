@@ -38,5 +38,5 @@ t.test("a plan shrinks to the parts that its failure needs", async t => {
   const shrunk = await shrink(plan, async rounds =>
     needed.every(one => parts(rounds).includes(one)),
   );
-  t.same(parts(shrunk).toSorted(), needed);
+  t.strictSame(parts(shrunk).toSorted(), needed);
 });

@@ -60,7 +60,7 @@ t.test("a crash of the simulator is a failure, and an interruption is not", asyn
 });
 
 t.test("a search needs its time, and takes no mode", async t => {
-  t.same(parseSimArgs(["--search", "--minutes", "3"]), { kind: "search", minutes: 3 });
+  t.strictSame(parseSimArgs(["--search", "--minutes", "3"]), { kind: "search", minutes: 3 });
   t.throws(() => parseSimArgs(["--search"]), /--minutes takes a whole number/);
   t.throws(() => parseSimArgs(["--search", "--minutes=1", "--project"]), /only --minutes/);
   t.throws(() => parseSimArgs(["--minutes=1"]), /needs --search/);

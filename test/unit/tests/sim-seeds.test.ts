@@ -21,7 +21,7 @@ t.test("a seed determines the whole run", async t => {
     `the run has enough events: ${first.trace.length}`,
   );
   t.equal(second.trace.join("\n"), first.trace.join("\n"));
-  t.same({ ...second, trace: [] }, { ...first, trace: [] });
+  t.strictSame({ ...second, trace: [] }, { ...first, trace: [] });
   const quiet = await simulate({ seed: LIVELY_SEED, ticks: LIVELY_TICKS });
   t.equal(quiet.hash, first.hash, "a run with a short trace has the same hash");
   const other = await simulate({ seed: LIVELY_SEED + 1, ticks: LIVELY_TICKS });

@@ -32,5 +32,5 @@ t.test("an answer must come from a service that had the name at that time", asyn
     { startedMs: 1, endedMs: 9 },
   ];
   const visits = [{}, { service: "" }, ...wrong].map(fields => ({ ...visit, ...fields }));
-  t.same(misdirected(visits, history), visits.slice(2));
+  t.strictSame(misdirected(visits, history), visits.slice(2));
 });

@@ -35,14 +35,14 @@ t.test("a join token can be printed and read again", async t => {
     fc.property(tokens, token => {
       const text = formatJoinToken(token);
       t.match(text, /^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}$/);
-      t.same(parseJoinToken(` ${text}\n`), token);
+      t.strictSame(parseJoinToken(` ${text}\n`), { ...token });
     }),
     { numRuns: 50 },
   );
   const zeros = { rootDigestHex: "0".repeat(64), secret: "0".repeat(25) };
-  t.same(parseJoinToken(formatJoinToken(zeros)), zeros);
+  t.strictSame(parseJoinToken(formatJoinToken(zeros)), zeros);
   const top = { rootDigestHex: "f".repeat(64), secret: "z".repeat(25) };
-  t.same(parseJoinToken(formatJoinToken(top)), top);
+  t.strictSame(parseJoinToken(formatJoinToken(top)), top);
 });
 
 t.test("a changed token is refused, and errors do not quote it", async t => {
@@ -63,7 +63,7 @@ t.test("a changed token is refused, and errors do not quote it", async t => {
       t.equal(roleOfToken(changed, pair), null);
       // Spaces around the token, for example from a pasted line, do not matter.
       if (changed.trim() === original) {
-        t.same(parseJoinToken(changed), token);
+        t.strictSame(parseJoinToken(changed), token);
         return;
       }
       try {
@@ -117,7 +117,7 @@ t.test("secrets are compared completely", async t => {
 
 t.test("only a complete subject names a node", async t => {
   const subject = { CN: ids.newId(), OU: "swarm-worker", O: ids.newId() };
-  t.same(nodeNameOf(subject), { nodeId: subject.CN, role: "worker", clusterId: subject.O });
+  t.strictSame(nodeNameOf(subject), { nodeId: subject.CN, role: "worker", clusterId: subject.O });
   for (const change of [
     { OU: "swarm-ca" },
     { OU: ["swarm-worker", "swarm-manager"] },
@@ -137,13 +137,13 @@ t.test("the dates of a certificate have limits", async t => {
   const plan = (expiryMs: number, rootNotAfterMs = NOW_MS + 1e12): { from: number; to: number } => {
     const clocks = { nowMs: NOW_MS, slowestClockMs: NOW_MS };
     const made = planNodeCertificate({ name, ...clocks, expiryMs, rootNotAfterMs });
-    t.same(made.dnsNames, ["swarm-manager", name.nodeId]);
+    t.strictSame(made.dnsNames, ["swarm-manager", name.nodeId]);
     return { from: made.notBeforeMs, to: made.notAfterMs };
   };
   const from = NOW_MS - CERT_BACKDATE_MS;
-  t.same(plan(90 * DAY_MS), { from, to: NOW_MS + 90 * DAY_MS });
-  t.same(plan(5), { from, to: NOW_MS + MIN_CERT_EXPIRY_MS });
-  t.same(plan(90 * DAY_MS, NOW_MS + DAY_MS), { from, to: NOW_MS + DAY_MS });
+  t.strictSame(plan(90 * DAY_MS), { from, to: NOW_MS + 90 * DAY_MS });
+  t.strictSame(plan(5), { from, to: NOW_MS + MIN_CERT_EXPIRY_MS });
+  t.strictSame(plan(90 * DAY_MS, NOW_MS + DAY_MS), { from, to: NOW_MS + DAY_MS });
   t.throws(() => plan(DAY_MS, NOW_MS), { code: "failed_precondition" });
 });
 

@@ -131,7 +131,7 @@ t.test("an identity can be stored, replaced and removed", async t => {
   await Promise.all([empty.replace(second), empty.replace(first)]);
   stop();
   await empty.replace(second);
-  t.same(heard, [first.nodeId, second.nodeId, first.nodeId]);
+  t.strictSame(heard, [first.nodeId, second.nodeId, first.nodeId]);
   const again = await IdentityStore.open({ dataDir }, deps);
   t.match(again.current(), { ...second, role: "worker", clusterId: ca.clusterId });
   const dir = join(dataDir, "certificates");
@@ -216,7 +216,7 @@ t.test("after a crash at any step, the old or the new identity is complete", asy
     "a link that a crash has left does not hinder the next change",
   );
   const names = (await fs.readdir(dir)).sort();
-  t.same(names, ["ca.crt", "current", "generation-3", "node.crt", "node.key"]);
+  t.strictSame(names, ["ca.crt", "current", "generation-3", "node.crt", "node.key"]);
 });
 
 t.test("files that other users could have changed are refused", async t => {

@@ -204,7 +204,7 @@ t.test("a repeated join after a lost answer adds one node", async t => {
   cluster.registerFailures.push(new SwarmError("unknown_outcome", "leadership lost"));
   const addr = await manager(t, ca, cluster);
   const { identity } = await join({ addr, token: ca.tokens.worker });
-  t.same([...cluster.nodes.keys()], [identity.nodeId]);
+  t.strictSame([...cluster.nodes.keys()], [identity.nodeId]);
 });
 
 t.test("tokens of other clusters are refused", async t => {
@@ -442,7 +442,7 @@ t.test("a renewal keeps the id and follows the role in the state", async t => {
   const leaf = new X509Certificate(certPem);
   t.equal(leaf.subject, `O=${ca.clusterId}\nOU=swarm-manager\nCN=${identity.nodeId}`);
   t.ok(leaf.checkPrivateKey(privateKey));
-  t.same(cluster.recorded, [`${identity.nodeId} manager 3`]);
+  t.strictSame(cluster.recorded, [`${identity.nodeId} manager 3`]);
   cluster.roles.clear();
   cluster.nodes.clear();
   await t.rejects(renew(makeCsr(privateKey), signal), {

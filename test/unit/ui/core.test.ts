@@ -69,7 +69,7 @@ t.test("hosts show their live tasks and free resources", async t => {
       { id: "c", slot: 3, status: aStatus("pending", { err }) },
     ]),
   );
-  t.same(
+  t.strictSame(
     view.hosts.map(({ node, isLeader, tasks }) => [node.id, isLeader, tasks.map(({ id }) => id)]),
     [
       ["m1", true, ["a", "b"]],
@@ -77,7 +77,7 @@ t.test("hosts show their live tasks and free resources", async t => {
     ],
   );
   t.match(view.hosts[0], { reservedCpus: 1, reservedMemoryBytes: 2 * GIB });
-  t.same(
+  t.strictSame(
     view.waiting.map(({ id }) => id),
     ["c"],
   );
@@ -97,7 +97,7 @@ t.test("a completed job is not short of tasks", async t => {
   t.match(jobOf("running"), { running: 1, wanted: 1 });
   t.match(jobOf("complete"), { running: 0, wanted: 0 });
   const texts = [jobOf("running"), jobOf("complete")].map(view => view && countText(view));
-  t.same(texts, ["1/1", "completed"]);
+  t.strictSame(texts, ["1/1", "completed"]);
   t.match(jobOf("failed"), { running: 0, wanted: 1 });
 });
 
@@ -128,7 +128,7 @@ t.test("a service on a schedule is not short of tasks between its runs", async t
 t.test("services keep their colours, and share them only if there are too few", async t => {
   const names = Array.from({ length: COLOURS }, (_, i) => `service${i}`);
   t.equal(new Set(serviceColours(names).values()).size, COLOURS);
-  t.same(serviceColours([...names].reverse()), serviceColours(names));
+  t.strictSame(serviceColours([...names].reverse()), serviceColours(names));
   t.equal(serviceColours([...names, "one more"]).size, COLOURS + 1);
 });
 
@@ -142,13 +142,16 @@ t.test("the doctor's table shows only affected hosts in a large cluster", async 
     findings: [{ what: "vxlan", from: "w2", to: "w1", problem: "no packet", advice: "" }],
   });
   const small = doctorMatrix(report(3));
-  t.same([small.hosts, small.isCut], [["w1", "w2", "w3"], false]);
-  t.same([small.problemOf("w2", "w1"), small.problemOf("w1", "w2")], ["VXLAN: no packet", ""]);
-  t.same(doctorMatrix(report(200)).hosts, ["w1", "w2"]);
+  t.strictSame([small.hosts, small.isCut], [["w1", "w2", "w3"], false]);
+  t.strictSame(
+    [small.problemOf("w2", "w1"), small.problemOf("w1", "w2")],
+    ["VXLAN: no packet", ""],
+  );
+  t.strictSame(doctorMatrix(report(200)).hosts, ["w1", "w2"]);
 });
 
 t.test("the effect of another manager on the quorum", async t => {
-  t.same([1, 2, 3, 4, 5].map(mayFail), [0, 0, 1, 1, 2]);
+  t.strictSame([1, 2, 3, 4, 5].map(mayFail), [0, 0, 1, 1, 2]);
   t.equal(quorumText(3, 4), "4 managers instead of 3: as before, 1 of them may fail.");
   t.equal(quorumText(3, 2), "2 managers instead of 3: 0 of them may fail instead of 1.");
 });
@@ -164,10 +167,10 @@ t.test("log lines of several nodes are in the order of their times", async t => 
   const first = [line(1, "2026-01-01T00:00:10.51Z"), line(2, "2026-01-01T00:00:12Z")];
   const newLines = [line(3, "2026-01-01T00:00:10.5Z"), line(4, "2026-01-01T00:00:12Z")];
   const order = (max: number) => mergeLines(first, newLines, max).map(({ number }) => number);
-  t.same(order(9), [3, 1, 2, 4]);
-  t.same(order(2), [2, 4], "with too many lines the last ones stay");
+  t.strictSame(order(9), [3, 1, 2, 4]);
+  t.strictSame(order(2), [2, 4], "with too many lines the last ones stay");
   const again = first.map(one => ({ ...one, number: one.number + 10 }));
-  t.same(mergeLines(first, again, 9), first, "after a break, the same lines come again");
+  t.strictSame(mergeLines(first, again, 9), first, "after a break, the same lines come again");
 });
 
 t.test("the settings of a service have readable texts, and none is left out", async t => {
@@ -189,7 +192,7 @@ t.test("the settings of a service have readable texts, and none is left out", as
     },
     EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: 8_080 }] },
   };
-  t.same(
+  t.strictSame(
     settingsOf(spec, ref => `net-${ref}`).map(({ name, values }) => [name, ...values]),
     [
       ["Image", "web:1"],
@@ -227,7 +230,7 @@ t.test("events of the cluster and failures of tasks are one list, the newest fir
     event("node", "w1", 30, { "state.old": "ready", "state.new": "down" }),
     event("service", "removed", 5),
   ];
-  t.same(happeningsOf(events, made), [
+  t.strictSame(happeningsOf(events, made), [
     {
       atMs: 30,
       isBad: true,
@@ -267,7 +270,7 @@ t.test("services are grouped by stack, with names that are short and unique", as
     if (object !== null) made.apply({ kind: "put", type: "service", object });
   }
   const { services } = clusterView(made);
-  t.same(
+  t.strictSame(
     stacksOf(services.values()).map(({ name, services: some }) => [
       name,
       ...some.map(({ service, shortName }) => `${nameInStack(service)} ${shortName}`),
@@ -287,8 +290,8 @@ t.test("a task of a removed service has a readable label", async t => {
 });
 
 t.test("texts", async t => {
-  t.same([0, 59_000, 3_600_000, 90_061_000].map(duration), ["0 s", "59 s", "1 h", "1 d 1 h"]);
-  t.same([0, 2_048, 5 * 2 ** 20, 1.5 * GIB, 2_048 * GIB].map(bytes), [
+  t.strictSame([0, 59_000, 3_600_000, 90_061_000].map(duration), ["0 s", "59 s", "1 h", "1 d 1 h"]);
+  t.strictSame([0, 2_048, 5 * 2 ** 20, 1.5 * GIB, 2_048 * GIB].map(bytes), [
     "0 MiB",
     "2 KiB",
     "5 MiB",
@@ -324,16 +327,16 @@ t.test("a rollout names its next conditions and their time", async t => {
     );
   };
   const old = ["running", 1_000, 2_000] as const;
-  t.same(stepsAt(["starting", 101_000, 102_000], old, old), [
+  t.strictSame(stepsAt(["starting", 101_000, 102_000], old, old), [
     "0/3 web.1 is starting and not yet running 161000",
     "0/3 2 tasks to go, the next one after that null",
   ]);
-  t.same(stepsAt(["running", 101_000, 104_000], old, old), [
+  t.strictSame(stepsAt(["running", 101_000, 104_000], old, old), [
     "1/3 2 tasks to go, the next one 114000",
   ]);
   const last = stepsAt(["running", 101_000, 104_000], ["running", 115_000, 118_000]);
   // The monitor period is longer than the delay.
-  t.same(last, ["2/2 All tasks are updated, and the last one is being monitored 129000"]);
+  t.strictSame(last, ["2/2 All tasks are updated, and the last one is being monitored 129000"]);
 });
 
 t.test("a rollout does not count a host on which the service has ended", async t => {
@@ -363,7 +366,7 @@ t.test("differences of two specs compare variables by name", async t => {
     Mode: { Replicated: { Replicas } },
     TaskTemplate: { ContainerSpec: { Image, Env } },
   });
-  t.same(specChanges(spec("a:1", ["X=1", "Y=a=b"], 2), spec("a:2", ["NEW=1", "Y=a=b"], 2)), [
+  t.strictSame(specChanges(spec("a:1", ["X=1", "Y=a=b"], 2), spec("a:2", ["NEW=1", "Y=a=b"], 2)), [
     { what: "Image", before: "a:1", after: "a:2" },
     { what: "Env X", before: "1", after: null },
     { what: "Env NEW", before: null, after: "1" },
@@ -373,7 +376,7 @@ t.test("differences of two specs compare variables by name", async t => {
 t.test("values that the cluster adds are not differences", t => {
   const Labels = { "com.docker.stack.image": "a:1" };
   const Mode = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
-  t.same(specChanges({ Labels, Mode }, { Labels: {}, Mode: { ReplicatedJob: {} } }), []);
+  t.strictSame(specChanges({ Labels, Mode }, { Labels: {}, Mode: { ReplicatedJob: {} } }), []);
   t.end();
 });
 
@@ -411,7 +414,7 @@ t.test("a task's life begins with the first known state", async t => {
       createdAtMs: 1,
     } as Task);
   const [first, second, third] = [at("preparing", 2), at("running", 3), at("failed", 4, 1)];
-  t.same(
+  t.strictSame(
     lives.of(second).map(({ state }) => state),
     ["created", "running"],
     "a new task has only its first states",
@@ -419,7 +422,7 @@ t.test("a task's life begins with the first known state", async t => {
   lives.note({ type: "task", before: first, after: second, atMs: 3 });
   lives.note({ type: "task", before: second, after: third, atMs: 4 });
   lives.note({ type: "task", before: null, after: third, atMs: 9 });
-  t.same(
+  t.strictSame(
     lives.of(third).map(({ state, text }) => `${state} ${text}`.trim()),
     [...["created", "preparing", "running", "failed exit code 1"]],
   );

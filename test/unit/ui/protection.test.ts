@@ -46,6 +46,6 @@ t.test("the least protected volume decides what the loss of a host means", async
       name,
       ...fields,
     }));
-    t.same(protectionOf(volumes, BACKUPS), { backedUpAtMs, text, isAtRisk }, text);
+    t.strictSame(protectionOf(volumes, BACKUPS), { backedUpAtMs, text, isAtRisk }, text);
   }
 });

@@ -126,8 +126,8 @@ t.test("only listed reads reach the daemon, and changes need --write", async t =
       const [method = "", ...path] = line.split(" ");
       return isAllowed(method, path.join(" "), mayWrite);
     });
-  t.same(allowed([...reads, ...writes, ...never], false), reads);
-  t.same(allowed([...reads, ...writes, ...never], true), [...reads, ...writes]);
+  t.strictSame(allowed([...reads, ...writes, ...never], false), reads);
+  t.strictSame(allowed([...reads, ...writes, ...never], true), [...reads, ...writes]);
   const world = await World.start(t);
   const managers = JSON.parse((await world.ask("/api/swarmd/v1/managers", BEARER)).text);
   t.match(
@@ -172,7 +172,7 @@ t.test("a WebSocket is refused without a token or for a missing object", async t
   const [code, reason] = await new Promise<[number, Buffer]>(resolve =>
     unknown.on("close", (...end) => resolve(end)),
   );
-  t.same([code, String(reason)], [4404, "service none not found"]);
+  t.strictSame([code, String(reason)], [4404, "service none not found"]);
 });
 
 t.test("a shell in a container needs --write", async t => {
@@ -246,14 +246,22 @@ t.test("a stack is planned without a change, deployed as planned, and removed", 
     created: exactly(["network shop_default", "config shop_motd"]),
     services: exactly([{ name: "shop_web", before: null, after: { Name: "shop_web" } }]),
   });
-  t.same([names(), store.view.table("configs").size], [[], 0], "a plan changes nothing");
+  t.strictSame([names(), store.view.table("configs").size], [[], 0], "a plan changes nothing");
   await ask("deploy", file("web"));
-  t.same(names(), ["shop_web"]);
+  t.strictSame(names(), ["shop_web"]);
   const again = await ask("plan", file("web"));
-  t.same([again.created, again.services], [[], []], "deploying the same file changes nothing");
+  t.strictSame(
+    [again.created, again.services],
+    [[], []],
+    "deploying the same file changes nothing",
+  );
   const edited = await ask("plan", file("web").replace("hello", "goodbye"));
-  t.same(edited.created, ["config shop_motd"], "a config with other content gets a new version");
-  t.same(
+  t.strictSame(
+    edited.created,
+    ["config shop_motd"],
+    "a config with other content gets a new version",
+  );
+  t.strictSame(
     edited.services.flatMap(({ before, after }) => specChanges(before, after)).map(one => one.what),
     ["Configs[0].ConfigID"],
     "the service that has the config is updated",
@@ -263,9 +271,9 @@ t.test("a stack is planned without a change, deployed as planned, and removed", 
     moved.services.map(({ name, before, after }) => [name, before === null, after === null]),
     exactly([exactly(["shop_web", false, true]), exactly(["shop_api", true, false])]),
   );
-  t.same(names(), ["shop_web"]);
+  t.strictSame(names(), ["shop_web"]);
   await ask("remove");
-  t.same(names(), []);
+  t.strictSame(names(), []);
 });
 
 t.test("a stack's file from the page gets no files and variables of this machine", async t => {

@@ -142,9 +142,9 @@ t.test(
     ];
     await node.apply(next.map(assign), true);
     await elapse(node.clock, 4000);
-    t.same(node.running().toSorted(), ["b", "old"]);
+    t.strictSame(node.running().toSorted(), ["b", "old"]);
     await node.reaches("new", "running");
-    t.same(node.running().toSorted(), ["b", "new"]);
+    t.strictSame(node.running().toSorted(), ["b", "new"]);
     await node.stop();
   },
 );
@@ -865,7 +865,7 @@ t.test("a task fails if its container loses a network, also while swarmd is away
   node.executor.disconnectTask("b");
   await node.start();
   t.match(await node.reaches("b", "failed"), { err: DISCONNECTED_TEXT });
-  t.same(node.running(), ["c"]);
+  t.strictSame(node.running(), ["c"]);
   await node.stop();
 });
 
@@ -965,7 +965,7 @@ t.test("a damaged container shows the error, and its task fails once it is gone"
   t.match(node.statuses.get("a"), { state: "running", err: "busy" });
   node.executor.remove = remove;
   t.match(await node.reaches("a", "failed"), { err: /was damaged: readlink l/, pid: 0 });
-  t.same(node.running(), ["b"]);
+  t.strictSame(node.running(), ["b"]);
   await node.stop();
 });
 
@@ -975,7 +975,7 @@ t.test("a damaged container of a task that must end is stopped and removed at on
   await node.apply([unassign("b")]);
   await elapse(node.clock, 1_000);
   t.match(node.agent.tasks(), exactly([{ status: { state: "shutdown", err: /was damaged/ } }]));
-  t.same([node.agent.tasks().length, node.calls("stop"), node.calls("remove")], [1, 2, 2]);
+  t.strictSame([node.agent.tasks().length, node.calls("stop"), node.calls("remove")], [1, 2, 2]);
   await node.stop();
 });
 
@@ -991,7 +991,7 @@ t.test("an Engine that is away, slow or broken as a whole causes no removal", as
     t.match(node.statuses.get("a")?.err, error.message);
     heal();
     await node.until(() => node.statuses.get("a")?.err === "", "no reason");
-    t.same(node.running(), ["a", "b"]);
+    t.strictSame(node.running(), ["a", "b"]);
     await node.stop();
   }
 });
@@ -1001,7 +1001,7 @@ t.test("a host's only container keeps running, because the Engine may be at faul
   await node.apply([unassign("b")]);
   await elapse(node.clock, 2 * DAMAGE_LIMIT_MS);
   t.match(node.statuses.get("a"), { state: "running", err: /is unknown: readlink l/ });
-  t.same(node.running(), ["a"]);
+  t.strictSame(node.running(), ["a"]);
   await node.stop();
 });
 
@@ -1012,7 +1012,7 @@ t.test("a task continues if somebody restarts its container", async t => {
   const { pid } = await node.reaches("t1", "running");
   node.executor.restartTask("t1", 1_000);
   await node.until(() => node.statuses.get("t1")?.pid !== pid, "the new process is known");
-  t.same([node.statuses.get("t1")?.state, node.running()], ["running", ["t1"]]);
+  t.strictSame([node.statuses.get("t1")?.state, node.running()], ["running", ["t1"]]);
   t.equal(node.calls("stop"), 0);
   await node.stop();
 });
@@ -1065,10 +1065,10 @@ t.test("a task's own grace period wins, also over a longer one that has begun", 
   await node.reaches("a", "running");
   await stopWithin(600_000);
   await elapse(node.clock, 60_000);
-  t.same(node.running(), ["a"]);
+  t.strictSame(node.running(), ["a"]);
   await stopWithin(0);
   await elapse(node.clock, 2_000);
-  t.same(node.running(), []);
+  t.strictSame(node.running(), []);
   await node.stop();
 });
 
@@ -1084,13 +1084,13 @@ t.test("a long grace period has one stop signal, and ends early only on request"
   await elapse(node.clock, 60_000);
   await node.want({ id: "b", container, task: { desiredState: "shutdown", isGraceOver: true } });
   await elapse(node.clock, 20_000);
-  t.same(node.running(), ["a"]);
+  t.strictSame(node.running(), ["a"]);
   stops();
   await node.stop();
   await node.start();
   await elapse(node.clock, 500_000);
-  t.same([node.running(), stops().length], [["a"], 0], "the next daemon waits");
+  t.strictSame([node.running(), stops().length], [["a"], 0], "the next daemon waits");
   await elapse(node.clock, 40_000);
-  t.same(node.running(), []);
+  t.strictSame(node.running(), []);
   await node.stop();
 });

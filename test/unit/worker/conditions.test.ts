@@ -39,20 +39,20 @@ t.test("a probe that hangs is reported, and is not started again", async t => {
   const write = Promise.withResolvers<void>();
   const { monitor, counts, pass } = monitored(t, () => write.promise);
   await pass(30);
-  t.same(monitor.failed, { disk: "it hangs" });
+  t.strictSame(monitor.failed, { disk: "it hangs" });
   await pass(600);
-  t.same(counts, { runs: 1, changes: 1 });
+  t.strictSame(counts, { runs: 1, changes: 1 });
   write.resolve();
   await settle();
-  t.same([monitor.failed, counts.changes], [{}, 2]);
+  t.strictSame([monitor.failed, counts.changes], [{}, 2]);
 });
 
 t.test("a probe that keeps failing is reported with its error", async t => {
   const { monitor, pass } = monitored(t, () => Promise.reject(new Error("read-only")));
   await pass(25);
-  t.same(monitor.failed, {});
+  t.strictSame(monitor.failed, {});
   await pass(5);
-  t.same(monitor.failed, { disk: "read-only" });
+  t.strictSame(monitor.failed, { disk: "read-only" });
 });
 
 t.test("a slow host is not sick", async t => {
@@ -66,7 +66,7 @@ t.test("the disk's probe writes once to each disk, and skips a missing folder", 
   const probe = new DiskProbe(() => ["missing", "a", "b"].map(name => join(dir, name)));
   await probe.run();
   const [first, second] = [join(dir, "a/.swarmd-probe"), join(dir, "b/.swarmd-probe")];
-  t.same([existsSync(first), existsSync(second)], [true, false]);
+  t.strictSame([existsSync(first), existsSync(second)], [true, false]);
   rmSync(first);
   mkdirSync(first);
   await t.rejects(probe.run(), /EISDIR/);
@@ -94,7 +94,7 @@ t.test("failed probes reach the leader while describing the host hangs", async t
     clock,
   });
   await agent.describe();
-  t.same(await drive(clock, agent.describe()), {
+  t.strictSame(await drive(clock, agent.describe()), {
     hostname: "old",
     failedProbes: { disk: "hangs" },
   });

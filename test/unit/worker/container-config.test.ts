@@ -43,7 +43,10 @@ const SYSTEM_LABELS = {
 t.test("variables of a compose project are not templates", async t => {
   const container = { Env: ["FORMAT={{.Name}}"] };
   t.throws(() => build({ container }));
-  t.same(build({ container, spec: { Labels: { "swarmd.compose": "true" } } }).Env, container.Env);
+  t.strictSame(
+    build({ container, spec: { Labels: { "swarmd.compose": "true" } } }).Env,
+    container.Env,
+  );
 });
 
 t.test("a task without options", async t => {
@@ -63,7 +66,7 @@ t.test("a task without options", async t => {
 
 t.test("a companion joins the network of its main task's container", async t => {
   const work = aWork({ task: { mainTaskId: "main1" } });
-  t.same(containerConfig({ ...work, mainContainerId: "abc" }, []).HostConfig, {
+  t.strictSame(containerConfig({ ...work, mainContainerId: "abc" }, []).HostConfig, {
     RestartPolicy: { Name: "no" },
     Init: true,
     NetworkMode: "container:abc",

@@ -24,12 +24,12 @@ t.test(
       totalInodes: 1_000,
       freeInodes,
     });
-    t.same(steadied(at(50), at(50.9)), at(50));
-    t.same(steadied(at(50), at(51.1)), at(51.1));
-    t.same(steadied(at(50), at(50, 480)), at(50, 480));
-    t.same(steadied(at(84.9), at(85.1)), at(85.1));
-    t.same(steadied(at(85.1), at(84.9)), at(85.1));
-    t.same(steadied(at(50), null), at(50));
+    t.strictSame(steadied(at(50), at(50.9)), at(50));
+    t.strictSame(steadied(at(50), at(51.1)), at(51.1));
+    t.strictSame(steadied(at(50), at(50, 480)), at(50, 480));
+    t.strictSame(steadied(at(84.9), at(85.1)), at(85.1));
+    t.strictSame(steadied(at(85.1), at(84.9)), at(85.1));
+    t.strictSame(steadied(at(50), null), at(50));
     const dir = t.testdir();
     t.equal(await fullestDisk([join(dir, "missing")]), null);
     t.ok(((await fullestDisk([join(dir, "missing"), dir]))?.totalBytes ?? 0) > 0);
@@ -47,7 +47,7 @@ t.test("only a json-file log without a limit gets one", async t => {
   t.equal(lacksLogLimit(body({ Type: "json-file" }), "journald"), true);
   t.equal(lacksLogLimit(body({ Type: "syslog" }), "json-file"), false);
   t.equal(lacksLogLimit(body({ Type: "", Config: { "max-size": "-1" } }), "json-file"), false);
-  t.same(withLogLimit(body({ Type: "", Config: { tag: "x" } }), 30 * MB).HostConfig, {
+  t.strictSame(withLogLimit(body({ Type: "", Config: { tag: "x" } }), 30 * MB).HostConfig, {
     LogConfig: { Type: "json-file", Config: { "max-size": "10000000", "max-file": "3", tag: "x" } },
   });
 });
@@ -74,9 +74,9 @@ t.test("the service with the most logs makes room, and its first failure goes la
   ];
   const removed = (nowMs: number, limit: number) =>
     surplusOf(logs, nowMs, limit).map(one => one.taskId);
-  t.same(removed(5, 5 * MB), []);
-  t.same(removed(5, 3 * MB), ["loud2", "loud3"]);
-  t.same(removed(KEEP_MS + 1, 5 * MB), ["quiet0", "loud1"]);
+  t.strictSame(removed(5, 5 * MB), []);
+  t.strictSame(removed(5, 3 * MB), ["loud2", "loud3"]);
+  t.strictSame(removed(KEEP_MS + 1, 5 * MB), ["quiet0", "loud1"]);
 });
 
 t.test("kept logs", async t => {
@@ -125,17 +125,17 @@ t.test("kept logs", async t => {
   }
   const last = Array.from({ length: 10 }, (_, i) => `run${30 + i}`);
   const ids = (await list("loop")).map(({ taskId }) => taskId);
-  t.same(ids.sort(), ["run0", ...last], "the first failure stays, also across a restart");
+  t.strictSame(ids.sort(), ["run0", ...last], "the first failure stays, also across a restart");
 
   await keep("unread", "syslog", () => {
     throw new SwarmError("unimplemented", "configured logging driver does not support reading");
   });
-  t.same(await list("syslog"), []);
+  t.strictSame(await list("syslog"), []);
 
   await writeFile(join(dir, "run0.json"), "{");
   kept = open();
   t.equal((await list("loop")).length, 10, "a damaged file loses only its own log");
   clock.advance(KEEP_MS);
   await t.rejects(kept.run(AbortSignal.abort()));
-  t.same(await readdir(dir), [], "all expire");
+  t.strictSame(await readdir(dir), [], "all expire");
 });

@@ -39,7 +39,7 @@ t.test("a call ends when the Engine dies in the middle of its answer", async t =
   kill();
   t.equal(await called, "unavailable");
   fake.json(LIST, [{ Id: "c" }]);
-  t.same(
+  t.strictSame(
     await engine.docker(signal).listContainers(),
     [{ Id: "c" }],
     "the next call reaches the new Engine",
@@ -84,7 +84,7 @@ t.test("the variables of Docker's command line have no effect", async t => {
     await fake.start();
     t.teardown(() => fake.close());
     const engine = new DockerEngine({ socketPath: fake.socketPath }, { clock: new VirtualClock() });
-    t.same(await engine.docker(new AbortController().signal).listContainers(), []);
+    t.strictSame(await engine.docker(new AbortController().signal).listContainers(), []);
   }
 });
 
@@ -101,5 +101,5 @@ t.test("the URL of a request has its query, and nothing of its body", async t =>
   const docker = engine.docker(new AbortController().signal);
   t.equal(await createContainer(docker, "web", { Env: ["PASSWORD=secret"] }), "c");
   await docker.getImage("app:2").inspect({ manifests: true });
-  t.same(urls, ["/containers/create?name=web", "/images/app:2/json?manifests=true"]);
+  t.strictSame(urls, ["/containers/create?name=web", "/images/app:2/json?manifests=true"]);
 });

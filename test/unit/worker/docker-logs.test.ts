@@ -67,19 +67,19 @@ t.test("the last lines belong to the requested streams", async t => {
     }
     return texts;
   };
-  t.same(await read({ stderr: false, tail: 1 }), ["l150"]);
-  t.same(
+  t.strictSame(await read({ stderr: false, tail: 1 }), ["l150"]);
+  t.strictSame(
     asked.splice(0),
     ["1", "8", "64", "all"],
     "until enough lines are found, each request reads more of the log",
   );
-  t.same(await read({ stderr: false, tail: 3 }), ["l50", "l100", "l150"]);
-  t.same(await read({ stderr: false, tail: 9 }), ["l0", "l50", "l100", "l150"]);
-  t.same(await read({ stdout: false, tail: 2 }), ["l198", "l199"]);
-  t.same(await read({ stderr: false, tail: 0 }), []);
+  t.strictSame(await read({ stderr: false, tail: 3 }), ["l50", "l100", "l150"]);
+  t.strictSame(await read({ stderr: false, tail: 9 }), ["l0", "l50", "l100", "l150"]);
+  t.strictSame(await read({ stdout: false, tail: 2 }), ["l198", "l199"]);
+  t.strictSame(await read({ stderr: false, tail: 0 }), []);
   asked.splice(0);
-  t.same(await read({ tail: 2 }), ["l198", "l199"]);
-  t.same(asked, ["2"], "with both streams, one request is enough");
+  t.strictSame(await read({ tail: 2 }), ["l198", "l199"]);
+  t.strictSame(asked, ["2"], "with both streams, one request is enough");
 });
 
 const PART = 16_384;
@@ -108,7 +108,7 @@ t.test("long lines of a terminal arrive in parts, each with a time", async t => 
   const messages = ["short\n", ...parts, "\n", "2026-01-01T00:00:00.000000000Z as text\n", "end"];
   const expected = messages.map((text, i) => `${i} ${text}`);
   for (const chunkBytes of [1_000, PART, 1_000_000]) {
-    t.same(
+    t.strictSame(
       decode(terminal(messages), chunkBytes),
       expected,
       `the log is read in pieces of ${chunkBytes} bytes`,

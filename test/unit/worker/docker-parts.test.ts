@@ -170,7 +170,7 @@ t.test("answers of the Engine", async t => {
       ...answer,
       State: { ...state, Status, Health: { Status: "unhealthy", FailingStreak } },
     }).health;
-  t.same(
+  t.strictSame(
     [healthOf("paused", 0), healthOf("running", 2), healthOf("running", 3)],
     ["unsure", "unsure", "unhealthy"],
     "the Engine says unhealthy during a pause, and after it",
@@ -320,23 +320,23 @@ t.test("secrets are written to memory only", async t => {
   } as const;
   const secret = { ...config, kind: "secret", id: "s", target: "/s" } as const;
   await store.write("plain", [config]);
-  t.same(await readdir(join(dir, "tasks")), ["plain"], "a config may be stored on a disk");
+  t.strictSame(await readdir(join(dir, "tasks")), ["plain"], "a config may be stored on a disk");
   await t.rejects(store.write("t1", [config, secret]), {
     code: "failed_precondition",
     message:
       /secrets are kept in memory only, and .* is on a disk .*permission denied.*: run swarmd/,
   });
-  t.same(await readdir(join(dir, "secrets")), []);
+  t.strictSame(await readdir(join(dir, "secrets")), []);
   mayMount = true;
   await store.write("t1", [config, secret]);
-  t.same(await readdir(join(dir, "secrets/t1")), ["0-config-c", "1-secret-s"]);
+  t.strictSame(await readdir(join(dir, "secrets/t1")), ["0-config-c", "1-secret-s"]);
   // An earlier version wrote all files here.
   await mkdir(join(dir, "tasks/old"));
   await store.retain(taskId => taskId === "t1");
-  t.same(await readdir(join(dir, "tasks")), []);
-  t.same(await readdir(join(dir, "secrets")), ["t1"]);
+  t.strictSame(await readdir(join(dir, "tasks")), []);
+  t.strictSame(await readdir(join(dir, "secrets")), ["t1"]);
   await store.remove("t1");
-  t.same(await readdir(join(dir, "secrets")), []);
+  t.strictSame(await readdir(join(dir, "secrets")), []);
 });
 
 t.test("the worker's database", async t => {
@@ -411,7 +411,7 @@ t.test("credentials of registries are not on the worker's disk", async t => {
   await store.close();
   t.notOk(await onDisk());
   const again = await LevelLocalStore.open(dir);
-  t.same(
+  t.strictSame(
     (await again.load()).map(({ assigned }) => registryAuthOf(assigned)),
     [null],
     "the credentials are not stored",

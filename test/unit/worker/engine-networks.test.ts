@@ -113,7 +113,7 @@ t.test("the Engine describes the cluster's networks with their running container
   fake.json("GET /containers/c1/json", { NetworkSettings: { SandboxKey: "/run/netns/a" } });
   fake.json("GET /containers/c2/json", { message: "it has ended" }, 404);
   const endpoint = { id: "end1", addr: "10.0.1.5", mac: end.MacAddress, sandbox: "/run/netns/a" };
-  t.same(await networks.records(new AbortController().signal), [
+  t.strictSame(await networks.records(new AbortController().signal), [
     { id: "e1", networkId: "net1", internal: true, endpoints: [endpoint] },
   ]);
 });
@@ -125,7 +125,7 @@ t.test("a node that leaves disconnects plain containers from its networks", asyn
   await networks.clear("e1", new AbortController().signal);
   const changes = fake.requests.filter(request => !request.startsWith("GET"));
   const disconnect = "POST /networks/e1/disconnect";
-  t.same(changes, [disconnect, disconnect, "DELETE /networks/e1"]);
+  t.strictSame(changes, [disconnect, disconnect, "DELETE /networks/e1"]);
 });
 
 t.test("an Engine that does not see the host's plugins", async t => {
@@ -157,8 +157,8 @@ t.test("only containers that the Engine failed to restart are started", async t 
     });
     fake.on(`POST /containers/${id}/start`, (_request, response) => response.writeHead(204).end());
   }
-  t.same(await networks.startStranded(new AbortController().signal), ["failed"]);
-  t.same(
+  t.strictSame(await networks.startStranded(new AbortController().signal), ["failed"]);
+  t.strictSame(
     fake.requests.filter(line => line.startsWith("POST")),
     ["POST /containers/failed/start"],
   );

@@ -22,11 +22,11 @@ t.test("a task runs when it listens on all awaited ports, also after a restart",
   t.match(node.statuses.get("a"), { state: "starting", err: /not listen on port 443,/ });
   await elapse(node.clock, 7_000);
   const running = node.statuses.get("a");
-  t.has(running, { state: "running", err: "", listening: exactly([80, 443]) });
+  t.matchStrict(running, { state: "running", err: "", listening: exactly([80, 443]) });
   await node.stop();
   await node.start();
   await elapse(node.clock, 5_000);
-  t.same(node.statuses.get("a"), running);
+  t.strictSame(node.statuses.get("a"), running);
 });
 
 t.test("another task runs at once, and reports its ports when it has them", async t => {
@@ -36,7 +36,7 @@ t.test("another task runs at once, and reports its ports when it has them", asyn
   const status = await node.reaches("a", "running");
   t.equal(status.listening, undefined);
   await elapse(node.clock, 27_000);
-  t.same(node.statuses.get("a"), { ...status, listening: [80, 443] });
+  t.strictSame(node.statuses.get("a"), { ...status, listening: [80, 443] });
 
   const readings = node.calls("listeningPorts");
   await elapse(node.clock, 300_000);
@@ -44,7 +44,11 @@ t.test("another task runs at once, and reports its ports when it has them", asyn
 
   node.statuses.clear();
   await node.want({ ...WEB, task: { status } });
-  t.same(node.statuses.get("a")?.listening, [80, 443], "a new leader that lacks them gets them");
+  t.strictSame(
+    node.statuses.get("a")?.listening,
+    [80, 443],
+    "a new leader that lacks them gets them",
+  );
 });
 
 t.test("a port for which clients wait is reported soon, before the task is ready", async t => {
@@ -54,7 +58,7 @@ t.test("a port for which clients wait is reported soon, before the task is ready
   await node.want({ ...WEB, task: { awaitedPorts: [80], clientWait } });
   await node.reaches("a", "starting");
   await elapse(node.clock, 4_700);
-  t.has(node.statuses.get("a"), { state: "starting", listening: exactly([9000]) });
+  t.matchStrict(node.statuses.get("a"), { state: "starting", listening: exactly([9000]) });
 });
 
 t.test("the ports are read again when clients begin to wait for a running task", async t => {
@@ -90,7 +94,7 @@ t.test("listeners on loopback and connections do not count", async t => {
    4: 00000000000000000000000001000000:0054 ${any6}:0000 0A 00000000:00000000 00:00000000
    5: 0000000000000000FFFF00000100007F:0055 ${any6}:0000 0A 00000000:00000000 00:00000000
    6: 0200000A:0056 0300000A:9C40 01 00000000:00000000 00:00000000`;
-  t.same(portsInTable("tcp", table), [80, 81, 82]);
+  t.strictSame(portsInTable("tcp", table), [80, 81, 82]);
 });
 
 t.test("a declared port that stays closed causes few readings", async t => {

@@ -15,8 +15,8 @@ t.test("each source has its turn, and an error of one ends all", async t => {
   for await (const item of mergeArrivals([numbers(0, 3), numbers(10, 2)], () => undefined)) {
     seen.push(item);
   }
-  t.same(seen, [0, 10, 1, 11, 2]);
-  t.same((await mergeArrivals([], () => undefined).next()).done, true);
+  t.strictSame(seen, [0, 10, 1, 11, 2]);
+  t.strictSame((await mergeArrivals([], () => undefined).next()).done, true);
   async function* broken(): AsyncGenerator<number, void> {
     yield 1;
     throw new Error("broken");

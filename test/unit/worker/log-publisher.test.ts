@@ -78,7 +78,7 @@ t.test("lines that arrive together share messages of a limited size", async t =>
     options,
   });
   await ended;
-  t.same(
+  t.strictSame(
     upstream.written.map(({ lines }) => lines.length),
     [103, 3, 1, 1, 0],
   );

@@ -36,7 +36,11 @@ t.test("a connection transports bytes, and each side can end alone", async t => 
     await once(socket, "close");
     return said;
   };
-  t.same(await Promise.all([0, 1, 3_000_000].map(talk)), ["hello 0", "hello 1", "hello 3000000"]);
+  t.strictSame(await Promise.all([0, 1, 3_000_000].map(talk)), [
+    "hello 0",
+    "hello 1",
+    "hello 3000000",
+  ]);
 });
 
 t.test("a canceled connection also ends in the container", async t => {
@@ -77,7 +81,7 @@ t.test("an answer is good, bad, late or missing", async t => {
       () => "good",
       (error: Error) => error.message,
     );
-  t.same(await Promise.all(["/200", "/302", "/404", "/500"].map(path => ask("http", path))), [
+  t.strictSame(await Promise.all(["/200", "/302", "/404", "/500"].map(path => ask("http", path))), [
     ...["good", "good", "answered 404", "answered 500"],
   ]);
   t.equal(await ask("tcp", ""), "good");

@@ -13,9 +13,9 @@ t.test("a host that accepts or refuses a connection is reached", async t => {
   const { port } = server.address() as AddressInfo;
   const question = { addr: `127.0.0.1:${port}`, timeoutMs: 100 };
   const clock = new VirtualClock();
-  t.same(await reaches(question, { clock, connect }, signal), { reached: true });
+  t.strictSame(await reaches(question, { clock, connect }, signal), { reached: true });
   await new Promise(resolve => server.close(resolve));
-  t.same(
+  t.strictSame(
     await reaches(question, { clock, connect }, signal),
     { reached: true },
     "a host that refuses the connection is reached",
@@ -33,9 +33,9 @@ t.test("a host that does not answer any attempt is not reached", async t => {
   };
   const answer = reaches(QUESTION, { clock, connect: silent }, signal);
   sockets[0]?.destroy(Object.assign(new Error("no route"), { code: "EHOSTUNREACH" }));
-  t.same(await drive(clock, answer), { reached: false });
+  t.strictSame(await drive(clock, answer), { reached: false });
   t.equal(clock.monoMs(), QUESTION.timeoutMs);
-  t.same(
+  t.strictSame(
     sockets.map(({ destroyed }) => destroyed),
     [true, true],
   );
@@ -53,7 +53,7 @@ t.test("an answer to a later attempt counts, also if this process was suspended"
   await settle();
   clock.advance(5_000);
   socket.emit("connect");
-  t.same(await answer, { reached: true });
+  t.strictSame(await answer, { reached: true });
 });
 
 t.test("an address without a port is refused", async t => {

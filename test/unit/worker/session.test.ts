@@ -170,9 +170,9 @@ t.test("intermediate states are reported together, and later", async t => {
   await rig.elapse(20);
   rig.report("b", "preparing");
   rig.report("a", "starting");
-  t.same(rig.stream.statuses(), []);
+  t.strictSame(rig.stream.statuses(), []);
   await rig.elapse(30);
-  t.same(rig.stream.statuses(), [["b preparing", "a starting"]]);
+  t.strictSame(rig.stream.statuses(), [["b preparing", "a starting"]]);
 });
 
 t.test("an urgent state takes waiting ones along", async t => {
@@ -180,10 +180,10 @@ t.test("an urgent state takes waiting ones along", async t => {
   rig.report("a", "preparing");
   rig.report("b", "running");
   await rig.elapse(5);
-  t.same(rig.stream.statuses(), [["a preparing", "b running"]]);
+  t.strictSame(rig.stream.statuses(), [["a preparing", "b running"]]);
   rig.report("a", "failed");
   await rig.elapse(5);
-  t.same(rig.stream.statuses().at(-1), ["a failed"]);
+  t.strictSame(rig.stream.statuses().at(-1), ["a failed"]);
   await rig.elapse(100);
   t.equal(rig.stream.statuses().length, 2, "a status is sent once");
 });
@@ -202,7 +202,7 @@ t.test("unacknowledged reports are repeated in the next session", async t => {
   await rig.elapse(60_000);
   t.not(rig.stream, first);
   rig.stream.say({ $case: "welcome", value: { sessionId: "s2", heartbeatMs: 1_000, spreadMs: 0 } });
-  t.same(rig.stream.statuses(), [["c running"]]);
+  t.strictSame(rig.stream.statuses(), [["c running"]]);
 });
 
 t.test("a node reports that another host uses its identity", async t => {
@@ -226,7 +226,7 @@ t.test("the agent learns about its first session", async t => {
   void rig.session.run(stop.signal);
   await settle();
   t.equal(isOpen, false, "the session is not open before the welcome");
-  t.same(rig.dialled, ["m1:2377"]);
+  t.strictSame(rig.dialled, ["m1:2377"]);
   rig.stream.say({ $case: "welcome", value: { sessionId: "s", heartbeatMs: 1_000, spreadMs: 0 } });
   await whenOpen;
   t.equal(rig.session.manager, "m1:2377");
@@ -329,18 +329,18 @@ t.test("in large clusters, statuses are collected for longer", async t => {
   });
   rig.report("a", "running");
   await rig.elapse(19);
-  t.same(rig.stream.statuses(), []);
+  t.strictSame(rig.stream.statuses(), []);
   await rig.elapse(1);
-  t.same(rig.stream.statuses(), [["a running"]]);
+  t.strictSame(rig.stream.statuses(), [["a running"]]);
   rig.report("a", "failed");
   rig.report("b", "preparing");
   await rig.elapse(20);
-  t.same(rig.stream.statuses().at(-1), ["a failed", "b preparing"]);
+  t.strictSame(rig.stream.statuses().at(-1), ["a failed", "b preparing"]);
   rig.report("b", "starting");
   await rig.elapse(399);
   t.equal(rig.stream.statuses().length, 2);
   await rig.elapse(1);
-  t.same(rig.stream.statuses().at(-1), ["b starting"]);
+  t.strictSame(rig.stream.statuses().at(-1), ["b starting"]);
 });
 
 t.test("the connection of a session ends with it", async t => {
@@ -349,7 +349,7 @@ t.test("the connection of a session ends with it", async t => {
   rig.stream.say({ $case: "redirect", value: { leaderAddr: "m2:2377" } });
   await settle();
   t.equal(rig.closed, 1);
-  t.same(rig.dialled, ["m1:2377", "m2:2377"]);
+  t.strictSame(rig.dialled, ["m1:2377", "m2:2377"]);
 });
 
 t.test("a node sends its description again only after changes", async t => {
@@ -386,18 +386,18 @@ t.test(
       );
     assignments(rig, 0, []);
     await settle();
-    t.same(said(), [1], "the node confirms the complete set at once");
+    t.strictSame(said(), [1], "the node confirms the complete set at once");
     assignments(rig, 1, [{ action: "remove", kind: "task", id: "t1" }]);
     assignments(rig, 2, [{ action: "remove", kind: "task", id: "t2" }]);
     await settle();
-    t.same(said(), [1]);
+    t.strictSame(said(), [1]);
     await rig.elapse(1_000);
-    t.same(said(), [1, 3], "the node confirms a change with its next heartbeat");
+    t.strictSame(said(), [1, 3], "the node confirms a change with its next heartbeat");
     assignments(rig, 3, [{ action: "remove", kind: "host", id: "n9" }]);
     await settle();
-    t.same(said(), [1, 3, 4]);
+    t.strictSame(said(), [1, 3, 4]);
     await rig.elapse(1_000);
-    t.same(said(), [1, 3, 4]);
+    t.strictSame(said(), [1, 3, 4]);
     assignments(rig, 7, []);
     await settle();
     t.equal(rig.closed, 1, "a missing change ends the session");
@@ -534,7 +534,7 @@ t.test(
       t.ok(JSON.stringify(batch.updates).length < 1.1 * 1024 * 1024);
       sent.push(...batch.updates.map(({ taskId }) => taskId));
     }
-    t.same(sent, ids);
+    t.strictSame(sent, ids);
   },
 );
 
@@ -548,12 +548,12 @@ t.test("a node that cannot reach the leader goes through the manager that names 
   rig.stream.say({ $case: "redirect", value: { leaderAddr: "m1:2377" } });
   await settle();
   await rig.elapse(3_000);
-  t.same(rig.dialled, ["m1:2377", "m2:2377", "m1:2377", "m1:2377 via m2:2377"]);
+  t.strictSame(rig.dialled, ["m1:2377", "m2:2377", "m1:2377", "m1:2377 via m2:2377"]);
   t.match(rig.stream.written[0]?.body?.value, { via: "m2:2377" });
   rig.stream.say({ $case: "welcome", value: { sessionId: "s", heartbeatMs: 60_000, spreadMs: 0 } });
   await rig.elapse(5_000);
   t.equal(rig.dialled.length, 4);
   rig.isLinkBroken = false;
   await rig.elapse(5_000);
-  t.same(rig.dialled.slice(4), ["m1:2377"], "it returns to the direct way");
+  t.strictSame(rig.dialled.slice(4), ["m1:2377"], "it returns to the direct way");
 });

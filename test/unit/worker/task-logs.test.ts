@@ -36,10 +36,14 @@ t.test("an unreadable log is named, and the others appear", async t => {
   const reason = "configured logging driver does not support reading";
   const whole: string[] = [];
   await t.rejects(read(false, whole), { message: `task web.1.syslog: ${reason}` });
-  t.same(whole, ["a: a", "b: b"]);
+  t.strictSame(whole, ["a: a", "b: b"]);
   const followed: string[] = [];
   await read(true, followed);
-  t.same(followed.sort(), ["a: a", "b: b", `syslog: swarmd: cannot read this log: ${reason}\n`]);
+  t.strictSame(followed.sort(), [
+    "a: a",
+    "b: b",
+    `syslog: swarmd: cannot read this log: ${reason}\n`,
+  ]);
 });
 
 t.test("tasks that have had one container share its log, and no line comes twice", async t => {

@@ -466,7 +466,7 @@ t.test("an unhealthy task remains unhealthy while the Engine is away", async t =
     if (decision.status !== null) status = { ...decision.status, timestampMs: 1 };
     return [status.state, status.err, status.health];
   });
-  t.same(told, [
+  t.strictSame(told, [
     ["running", UNHEALTHY_TEXT, "unhealthy"],
     ["running", ENGINE_LOST_TEXT, "unhealthy"],
     ["running", "", "unhealthy"],

@@ -48,7 +48,7 @@ t.test(
   async t => {
     const { clock, running, read } = busyHost();
     const busy = { cpus: 1, memoryBytes: 7 };
-    t.same(await read(), { host: busy, tasks: [{ taskId: "t1", ...busy }] });
+    t.strictSame(await read(), { host: busy, tasks: [{ taskId: "t1", ...busy }] });
     running.set("t2", container("c2")).set("t3", container("ended"));
     clock.advance(5_000);
     t.match(
@@ -70,9 +70,9 @@ t.test("a task is starting until a whole measurement follows its first open port
   };
   t.ok(await isStarting());
   listening.add("80/tcp");
-  t.same([await isStarting(), await isStarting()], [true, false]);
+  t.strictSame([await isStarting(), await isStarting()], [true, false]);
   listening.clear();
-  t.same([await isStarting(), await isStarting()], [false, false], "it starts once");
+  t.strictSame([await isStarting(), await isStarting()], [false, false], "it starts once");
 });
 
 t.test("a meter that reads no ports measures a task whose port is closed", async t => {
@@ -84,9 +84,9 @@ t.test("a meter that reads no ports measures a task whose port is closed", async
 t.test("a task without a check is awaited on the ports of its service, for a while", async t => {
   const EndpointSpec = { Ports: [{ TargetPort: 53, Protocol: "udp" } as const] };
   const spec = { EndpointSpec, Labels: { "swarmd.host": "a.example.com:3000" } };
-  t.same(awaitedPorts(spec, 70_000), ["53/udp", "3000/tcp"]);
-  t.same(awaitedPorts(spec, 600_000), []);
-  t.same(awaitedPorts({ ...spec, Labels: { "swarmd.ready": "tcp://:80" } }, 0), []);
+  t.strictSame(awaitedPorts(spec, 70_000), ["53/udp", "3000/tcp"]);
+  t.strictSame(awaitedPorts(spec, 600_000), []);
+  t.strictSame(awaitedPorts({ ...spec, Labels: { "swarmd.ready": "tcp://:80" } }, 0), []);
 
   // A listener on loopback would not count. Nothing connects to it.
   const server = createServer().listen(0, "0.0.0.0");
@@ -109,7 +109,7 @@ t.test("an Engine that hangs does not hide the load of the host", async t => {
   running.set("t2", container("hangs"));
   const { host, tasks } = await read();
   t.equal(host.memoryBytes, 7);
-  t.same(
+  t.strictSame(
     tasks.map(({ taskId }) => taskId),
     ["t1"],
   );
@@ -130,14 +130,14 @@ t.test("a reader that leaves does not spoil the answer for others", async t => {
 t.test("invalid values of a node do not spoil the answer", async t => {
   const odd = { host: null, tasks: [null, { taskId: 1 }, { taskId: "t1", cpus: -1 }] };
   const nothing = { cpus: 0, memoryBytes: 0 };
-  t.same(decodeNodeUsage(odd), { host: nothing, tasks: [{ taskId: "t1", ...nothing }] });
+  t.strictSame(decodeNodeUsage(odd), { host: nothing, tasks: [{ taskId: "t1", ...nothing }] });
   t.equal(decodeNodeUsage({ plain: [] }), null, "the answer to another question");
 });
 
 t.test("the answers of all nodes by id", async t => {
   const task = { taskId: "t1", cpus: 1, memoryBytes: 2 };
   const { hosts, tasks } = usageById({ nodes: { n1: { host: task, tasks: [task] } } });
-  t.same([[...hosts.keys()], [...tasks.keys()]], [["n1"], ["t1"]]);
+  t.strictSame([[...hosts.keys()], [...tasks.keys()]], [["n1"], ["t1"]]);
 });
 
 t.test("the load of a container comes from the kernel, wherever its accounts are", async t => {
@@ -151,7 +151,7 @@ t.test("the load of a container comes from the kernel, wherever its accounts are
     proc: { 7: { cgroup: "0::/system.slice/docker-c0ffee.scope\n" } },
     sys: { fs: { cgroup: { "system.slice": { "docker-c0ffee.scope": unified } } } },
   });
-  t.same(await readCgroupUsage(one, version2), { cpuNs: 1_500_000, memoryBytes: 7_000 });
+  t.strictSame(await readCgroupUsage(one, version2), { cpuNs: 1_500_000, memoryBytes: 7_000 });
   const memory = {
     "memory.usage_in_bytes": "5000\n",
     "memory.stat": "inactive_file 1\ntotal_inactive_file 1000\n",
@@ -171,7 +171,7 @@ t.test("the load of a container comes from the kernel, wherever its accounts are
       },
     },
   });
-  t.same(await readCgroupUsage(one, version1), { cpuNs: 42, memoryBytes: 4_000 });
+  t.strictSame(await readCgroupUsage(one, version1), { cpuNs: 42, memoryBytes: 4_000 });
   t.equal(await readCgroupUsage({ ...one, pid: 8 }, version1), null, "others share the account");
   t.equal(await readCgroupUsage({ ...one, pid: 9 }, version1), null, "the container has ended");
 });

@@ -143,11 +143,11 @@ t.test(
     );
     t.match(status(), { last: { bytes: 100, pauseMs: 7 }, problem: /^$/ });
     await pass(120);
-    t.same([done("backup").length, node.states, bucket.expire], [3, 3, 0]);
+    t.strictSame([done("backup").length, node.states, bucket.expire], [3, 3, 0]);
     sim.clock.advance(MS_PER_DAY);
     await pass(1);
-    t.same([done("backup").length, bucket.expire], [4, 1], "missed times are not made up");
-    t.same([bucket.prepare, bucket.complete], [[false, true, true, true], 4]);
+    t.strictSame([done("backup").length, bucket.expire], [4, 1], "missed times are not made up");
+    t.strictSame([bucket.prepare, bucket.complete], [[false, true, true, true], 4]);
   },
 );
 
@@ -155,7 +155,7 @@ t.test("a volume that many replicas share is in one backup, like each of their o
   const { sim, view } = world(t, { volumes: ["data", "own-{{.Task.Slot}}"], replicas: 105 });
   const items = dueWorkItems(sim.store.view, view().backups, sim.clock.nowMs());
   const names = items.flatMap(item => item.names).filter(name => /^(data|own)/.test(name));
-  t.same([names.length, new Set(names).size], [106, 106]);
+  t.strictSame([names.length, new Set(names).size], [106, 106]);
 });
 
 t.test("the rows of removed volumes do not shrink the sample of a check", async t => {
@@ -163,7 +163,7 @@ t.test("the rows of removed volumes do not shrink the sample of a check", async 
   const before = sampleBytes(sim.store.view);
   for (const name of ["a", "b", "c"])
     sim.store.put({ op: "create", table: "backups", row: newBackup(name, 0) });
-  t.same([before, sampleBytes(sim.store.view)], [100 * MIB, 100 * MIB]);
+  t.strictSame([before, sampleBytes(sim.store.view)], [100 * MIB, 100 * MIB]);
 });
 
 t.test("a deployment reaches the bucket within minutes", async t => {
@@ -198,14 +198,14 @@ t.test("labels choose the schedule, the pause and the volumes", async t => {
     done("backup"),
     exactly([{ pauseLimitMs: 0, before: exactly([{ service: "db", command: "dump" }]) }]),
   );
-  t.same(
+  t.strictSame(
     done("backup")[0]?.volumes.map(({ name }) => name),
     ["data"],
   );
   const off = world(t, {}, { "swarmd.backup": "off" });
   off.lead();
   await off.pass(1);
-  t.same([off.done("backup"), off.status()?.problem], [[], ""]);
+  t.strictSame([off.done("backup"), off.status()?.problem], [[], ""]);
 });
 
 t.test(
@@ -216,7 +216,7 @@ t.test(
     node.isDisturbed = true;
     lead();
     await pass(3);
-    t.same([done("backup").length, status()?.problem], [2, ""]);
+    t.strictSame([done("backup").length, status()?.problem], [2, ""]);
     t.match(status()?.failure?.message, node.error, "a user who waits for the backup is told");
     await pass(4);
     t.equal(status()?.problem, `node n1: ${node.error}`);
@@ -231,10 +231,10 @@ t.test("a failure is a problem until the next backup, and attempts become rarer"
   lead();
   await pass(59);
   t.equal(done("backup").length, 5, "after 0, 2, 6, 14 and 30 minutes");
-  t.same([status()?.problem, isOk()], ["node n1: the disk is full", [1, 0]]);
+  t.strictSame([status()?.problem, isOk()], ["node n1: the disk is full", [1, 0]]);
   node.error = "";
   await pass(2);
-  t.same([status()?.problem, isOk()], ["", [1, 1]]);
+  t.strictSame([status()?.problem, isOk()], ["", [1, 1]]);
 });
 
 t.test(
@@ -251,10 +251,10 @@ t.test(
     await pass(1);
     errors.prepare = "cannot reach the bucket";
     await passHours(25);
-    t.same([done("backup").length, bucket.expire, status()?.problem], [1, 0, errors.prepare]);
+    t.strictSame([done("backup").length, bucket.expire, status()?.problem], [1, 0, errors.prepare]);
     errors.prepare = "";
     await passHours(1);
-    t.same([done("backup").length, bucket.expire, status()?.problem], [2, 1, ""]);
+    t.strictSame([done("backup").length, bucket.expire, status()?.problem], [2, 1, ""]);
   },
 );
 
@@ -287,13 +287,13 @@ t.test("only the home is backed up, and a paused cluster writes nothing", async 
   await pass(60);
   t.equal(done("backup").filter(({ nodeId }) => nodeId === home).length, 1);
   t.equal(done("backup").at(-1)?.nodeId, other);
-  t.same(done("keep-stills").findLast(({ nodeId }) => nodeId === home)?.names, []);
+  t.strictSame(done("keep-stills").findLast(({ nodeId }) => nodeId === home)?.names, []);
   sim.store.put({ op: "patch", table: "bucket", id: BUCKET_ID, fields: { isPaused: true } });
   const counts = () => [done("backup").length, bucket.expire, node.states];
   const before = counts();
   sim.clock.advance(2 * MS_PER_DAY);
   await pass(2);
-  t.same(counts(), before);
+  t.strictSame(counts(), before);
   t.match(status()?.problem, /bucket resume/);
 });
 
@@ -304,7 +304,11 @@ t.test(
     errors.prepare = "another cluster has written";
     lead();
     await pass(1);
-    t.same([done("backup").length, status()?.problem], [0, errors.prepare], "nothing was paused");
+    t.strictSame(
+      [done("backup").length, status()?.problem],
+      [0, errors.prepare],
+      "nothing was paused",
+    );
     Object.assign(errors, { prepare: "", complete: "cannot write the receipt" });
     await pass(2);
     t.match(status(), { last: null, problem: errors.complete });
@@ -312,7 +316,7 @@ t.test(
     errors.complete = "";
     node.error = "restic: exit code 3";
     await pass(60);
-    t.same([bucket.complete, status()?.last], [0, null]);
+    t.strictSame([bucket.complete, status()?.last], [0, null]);
   },
 );
 
@@ -330,7 +334,7 @@ t.test("times that a wrong clock has left postpone no backup", async t => {
     sim.clock.advance(MS_PER_HOUR - (sim.clock.nowMs() % MS_PER_HOUR));
     lead();
     await pass(62);
-    t.same([done("backup").length, status()?.problem], [2, ""], field);
+    t.strictSame([done("backup").length, status()?.problem], [2, ""], field);
   }
 });
 
@@ -354,9 +358,9 @@ t.test("each repository is checked once a week, and damage stays a problem", asy
   lead();
   await pass(1);
   await passDays(6);
-  t.same(bucket.check, []);
+  t.strictSame(bucket.check, []);
   await passDays(1);
-  t.same(bucket.check, [100 * 2 ** 20], "it shares 200 MB with the cluster's state");
+  t.strictSame(bucket.check, [100 * 2 ** 20], "it shares 200 MB with the cluster's state");
   t.match(status(), { check: { problem: /^$/ }, problem: /^$/ });
   errors.check = "pack is damaged";
   await passDays(7);
@@ -365,7 +369,7 @@ t.test("each repository is checked once a week, and damage stays a problem", asy
   t.match(status()?.problem, /the check failed: pack is damaged/);
   sim.store.put({ op: "patch", table: "backups", id: "data", fields: { isCheckRequested: true } });
   await pass(1);
-  t.same([bucket.check.length, status()?.problem], [3, ""]);
+  t.strictSame([bucket.check.length, status()?.problem], [3, ""]);
 });
 
 t.test("new keys reach the bucket within minutes", async t => {
@@ -385,13 +389,13 @@ t.test("new keys reach the bucket within minutes", async t => {
 
 t.test("kept data without a bucket is a note", async t => {
   const sim = new DataCluster(1).deploy("web", { volumes: ["cache"], replicas: 2 }).rest();
-  t.same(backupProblems(sim.store.view, []), []);
+  t.strictSame(backupProblems(sim.store.view, []), []);
   sim.deploy("db", { data: "keep" }).rest();
   t.match(
     backupProblems(sim.store.view, []),
     exactly([{ level: "note", detail: /swarmd bucket set/ }]),
   );
-  t.same(backupProblems(world(t).sim.store.view, []), []);
+  t.strictSame(backupProblems(world(t).sim.store.view, []), []);
 });
 
 const WAITS = "waits for swarmd volume restore data, because no node has that volume";
@@ -424,7 +428,7 @@ for (const data of ["keep", "stateful"] as const) {
       t.ok(sim.rest().finish(id));
       sim.setNode(home, "ready", "active");
       t.match(sim.where("db"), new RegExp(`^${toId}`));
-      t.same(sim.listing(), [`${home}/data left`, `${toId}/data in use`].sort());
+      t.strictSame(sim.listing(), [`${home}/data left`, `${toId}/data in use`].sort());
     },
   );
 }
@@ -452,13 +456,13 @@ for (const [what, path, error] of [
     }
     Object.assign(node, { isSlow: false, error, faulty: /n1/ });
     await elapse(sim.clock, 5_000);
-    t.same(
+    t.strictSame(
       done("backup").map(({ nodeId }) => nodeId),
       ["n1", path.at(-1)],
     );
     t.equal(bucket.complete, 1, "the copy that was left behind does not count");
     t.equal(status()?.isBusy, false);
-    t.same([...failures], [null], "a user who waits for it sees no failure");
+    t.strictSame([...failures], [null], "a user who waits for it sees no failure");
   });
 }
 
@@ -533,7 +537,7 @@ t.test("backups do not end silently when an update drops the label", async t => 
   );
   for (const Labels of [{ "swarmd.backup": "off" }, { "swarmd.data": "disposable" }]) {
     sim.updateService("db", { ...spec, Labels });
-    t.same(backupProblems(view, []), []);
+    t.strictSame(backupProblems(view, []), []);
   }
 });
 

@@ -120,8 +120,8 @@ t.test(
   async t => {
     const rig = await world();
     rig.bucket.hasRestic = false;
-    t.same(await rig.client.call("bucket.set", ACCESS, never, rig.warn), { unableNodes: 1 });
-    t.same(rig.warnings, ["node w2 cannot make backups: restic is not installed"]);
+    t.strictSame(await rig.client.call("bucket.set", ACCESS, never, rig.warn), { unableNodes: 1 });
+    t.strictSame(rig.warnings, ["node w2 cannot make backups: restic is not installed"]);
     t.equal(rig.isAwaited(), true, "the same bucket keeps its rows");
     const withNewFile = { ...ACCESS, password: "q".repeat(32) };
     t.match(await refusal(rig, "bucket.set", withNewFile), /wrong password.* bucket recovery-file/);
@@ -168,9 +168,9 @@ t.test("after the loss of a host, all volumes of the service go to one node", as
   t.equal(rig.store.view.table("moves").size, 0);
   rig.bucket.snapshots = [aSnapshot(2, GIB)];
   t.match(await refusal(rig, "volume.restore", { ...RESTORE, force: true }), /w2 has no room/);
-  t.same(plan.rivals, [], "so little data is no reason to ask");
+  t.strictSame(plan.rivals, [], "so little data is no reason to ask");
   rig.bucket.snapshots = [aSnapshot(2, 1), aSnapshot(1, GIB)];
-  t.same(
+  t.strictSame(
     (await rig.client.call("volume.restore", { ...RESTORE, isPlan: true }, never)).rivals,
     [1],
   );
@@ -211,7 +211,7 @@ t.test("a restored cluster waits for its first node before it judges the service
   const answer = rig.client.call("bucket.recover", { isPlan: true }, never);
   await new Promise(setImmediate);
   setState("w2", "ready");
-  t.same((await answer).unmet, []);
+  t.strictSame((await answer).unmet, []);
 });
 
 t.test("a restored cluster removes its old nodes without giving up their data", async t => {
@@ -229,7 +229,7 @@ t.test("a restored cluster removes its old nodes without giving up their data", 
   ];
   const unmet = [{ service: "db", constraints: ["node.hostname==w1"] }];
   for (const removed of [["w1"], []]) {
-    t.same(await rig.client.call("bucket.recover", { isPlan: false }, never), {
+    t.strictSame(await rig.client.call("bucket.recover", { isPlan: false }, never), {
       removed,
       lost,
       directories: [],
@@ -265,20 +265,20 @@ t.test("several volumes come back from one moment, with one move", async t => {
     return volumes.map(({ name, atMs }) => `${name}@${atMs}`);
   };
   rig.bucket.ofWal = [aSnapshot(1)];
-  t.same(await plan({}), ["data@2"]);
+  t.strictSame(await plan({}), ["data@2"]);
   t.match(rig.warnings, exactly([/present data stays in wal.* swarmd volume restore data,wal/]));
-  t.same(await plan({ others: ["wal"] }), ["data@1", "wal@1"]);
+  t.strictSame(await plan({ others: ["wal"] }), ["data@1", "wal@1"]);
   await t.rejects(plan({ others: ["other"] }), /no service keeps both data and other/);
   rig.loseHost();
-  t.same(await plan({}), ["data@1", "wal@1"], "the host died between the two uploads");
+  t.strictSame(await plan({}), ["data@1", "wal@1"], "the host died between the two uploads");
   t.match(rig.warnings.at(-1), /a later backup of data is not taken/);
   rig.bucket.ofWal = new Error("403");
   await t.rejects(plan({}), /cannot read the backups of volume wal/);
   rig.bucket.ofWal = [aSnapshot(3)];
-  t.same(await plan({}), ["data@2", "wal@3"], "they were never copied together");
+  t.strictSame(await plan({}), ["data@2", "wal@3"], "they were never copied together");
   rig.bucket.ofWal = null;
   rig.bucket.partialId = aSnapshot(2).id;
-  t.same(await plan({}), ["data@1", "wal@1"], "0.3 has saved a part of the files");
+  t.strictSame(await plan({}), ["data@1", "wal@1"], "0.3 has saved a part of the files");
   await rig.client.call("volume.restore", { ...RESTORE, force: true }, never);
   t.match([...rig.store.view.table("moves").all()], {
     length: 1,
@@ -303,9 +303,9 @@ t.test("a bucket that another cluster writes to is resumed only by force", async
   t.match(await refusal(rig, "bucket.resume", {}), /not resumed: another cluster has written/);
   t.equal(isPaused(), true);
   await rig.client.call("bucket.resume", { force: true }, never);
-  t.same([isPaused(), rig.isAwaited(), lastOrderOf(rig.store.view)], [false, true, 7]);
+  t.strictSame([isPaused(), rig.isAwaited(), lastOrderOf(rig.store.view)], [false, true, 7]);
   t.equal(rig.store.view.table("bucket").get("bucket")?.acceptedOrder, 7);
-  t.same(await rig.client.call("bucket.keys", {}, never), ACCESS);
+  t.strictSame(await rig.client.call("bucket.keys", {}, never), ACCESS);
 });
 
 t.test(
@@ -320,10 +320,10 @@ t.test(
     t.equal(await isPausedAfterSet(), false);
     const original = rig.bucket.writer;
     rig.store.put({ op: "patch", table: "bucket", id: "bucket", fields: { writer: 5 } });
-    t.same([await isPausedAfterSet(), rig.bucket.writer], [true, original], "a drill");
+    t.strictSame([await isPausedAfterSet(), rig.bucket.writer], [true, original], "a drill");
     t.match(rig.warnings, exactly([/from a drill, or from this cluster's original/]));
     await rig.client.call("bucket.resume", { force: true }, never);
-    t.same([await isPausedAfterSet(), rig.bucket.writer], [false, 5]);
+    t.strictSame([await isPausedAfterSet(), rig.bucket.writer], [false, 5]);
   },
 );
 
@@ -331,7 +331,7 @@ t.test("the list of backups is refused for a name that nobody knows", async t =>
   const rig = await world();
   t.equal(await refusal(rig, "volume.snapshots", { name: "removed" }), "done", "the bucket has it");
   rig.bucket.snapshots = [];
-  t.same(await rig.client.call("volume.snapshots", { name: "data" }, never), []);
+  t.strictSame(await rig.client.call("volume.snapshots", { name: "data" }, never), []);
   t.match(
     await refusal(rig, "volume.snapshots", { name: "dtaa" }),
     "no service has volume dtaa, and the bucket has no backup of it",
@@ -358,9 +358,9 @@ t.test("an earlier project of that name is no rival when the host is lost", asyn
     return { ...one, generation: one.atMs, record: { volumes: [], oldDumps: [], history } };
   });
   const plan = () => rig.client.call("volume.restore", { ...RESTORE, isPlan: true }, never);
-  t.same((await plan()).rivals, [1]);
+  t.strictSame((await plan()).rivals, [1]);
   rig.loseHost();
-  t.same((await plan()).rivals, []);
+  t.strictSame((await plan()).rivals, []);
 });
 
 t.test("a lost volume is restored beside the other data of its project", async t => {

@@ -84,7 +84,7 @@ for (const [what, other] of [
 
 t.test("a part without its leader becomes a backup of its own", async t => {
   const [part] = await backUp({ lostAtMs: 0 });
-  t.same(Object.keys(part ?? {}), ["pausedMs", "resumedMs"]);
+  t.strictSame(Object.keys(part ?? {}), ["pausedMs", "resumedMs"]);
 });
 
 for (const lostIn of ["ready", "paused"] as const) {
@@ -144,15 +144,15 @@ t.test("the rarest schedule takes the other volumes along", async t => {
     });
     return due.flatMap(({ parts }) => parts.flatMap(({ names }) => names));
   };
-  t.same([dueAfter(1), dueAfter(15)], [[], ["shop_db", "shop_files"]]);
-  t.same(
+  t.strictSame([dueAfter(1), dueAfter(15)], [[], ["shop_db", "shop_files"]]);
+  t.strictSame(
     [dueAfter(15, "shop_db"), dueAfter(20, "shop_db")],
     [[], ["shop_files"]],
     "it waits for a while",
   );
   const later = { ...last, atMs: last.atMs + 15 * MS_PER_MINUTE };
   sim.store.put({ op: "patch", table: "backups", id: "shop_files", fields: { last: later } });
-  t.same(dueAfter(55), ["shop_db"]);
+  t.strictSame(dueAfter(55), ["shop_db"]);
 });
 
 function snapshot(atMs: number, more: Partial<ListedBackup> = {}): ListedBackup {
@@ -177,7 +177,7 @@ t.test("a project's backups are put together, also from those of 0.4", async t =
       ["files", [at(3, 9_000, false), at(2, 40), snapshot(MS_PER_HOUR + 5_000)]],
     ]),
   );
-  t.same(
+  t.strictSame(
     backups.map(({ release, isOneMoment, lacks, volumes }) => [
       release,
       isOneMoment,
@@ -193,8 +193,8 @@ t.test("a project's backups are put together, also from those of 0.4", async t =
   );
   const timesAt = (atMs: number | null) =>
     backupAt(backups, atMs)?.volumes.map(one => one.atMs / MS_PER_HOUR);
-  t.same(timesAt(null), [3, 3.0025], "the newest lacks a volume");
-  t.same(timesAt(4 * MS_PER_HOUR + 999), [4, 3.0025], "unless it is named");
+  t.strictSame(timesAt(null), [3, 3.0025], "the newest lacks a volume");
+  t.strictSame(timesAt(4 * MS_PER_HOUR + 999), [4, 3.0025], "unless it is named");
   t.equal(timesAt(1), undefined);
   const { id, isForeign, ...facts } = at(2);
   t.match(snapshotsIn([{ id, tags: tagsOf(facts) }]), exactly([facts]));
@@ -204,7 +204,7 @@ t.test("retention keeps a release's backup, and the last one moment of a day", a
   const complete = [at(99), at(98), at(60), at(23, 0, false), at(22), at(21), at(20)];
   const keep = { hours: 1, days: 7, weeks: 0 };
   const [old = []] = expired([{ complete, unconfirmed: [], keep, pinned: [20 * MS_PER_HOUR] }]);
-  t.same(
+  t.strictSame(
     old.map(({ atMs }) => atMs / MS_PER_HOUR),
     [21],
   );
@@ -218,7 +218,7 @@ t.test("the part of a node of release 0.4 belongs to the backup of the others", 
       ["files", hours.map(atMs => snapshot(atMs + 4_000))],
     ]),
   );
-  t.same(
+  t.strictSame(
     backups.map(({ atMs, lacks, isOneMoment }) => [atMs, lacks, isOneMoment]),
     hours.map(atMs => [atMs, [], false]),
   );
@@ -231,7 +231,7 @@ t.test("of backups within minutes, each gets its own part from a node of release
       ["files", [snapshot(91_000), snapshot(31_000)]],
     ]),
   );
-  t.same(
+  t.strictSame(
     backups.map(({ volumes }) => volumes.map(({ atMs }) => atMs)),
     [
       [90_000, 91_000],

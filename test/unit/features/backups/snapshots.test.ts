@@ -79,7 +79,7 @@ t.test("the last backup before a down stays for a week", async t => {
   const fieldsAt = (hour: number): Partial<Snapshot> => ({
     record: { volumes: [], oldDumps: [], history: { ...history, beganAtMs: hour > 5 ? 2 : 1 } },
   });
-  t.same(
+  t.strictSame(
     [7, 9].map(days => after(24 * days, fieldsAt).includes("h5")),
     [true, false],
   );
@@ -142,7 +142,7 @@ t.test("volumes that are copied together keep the same moments", async t => {
     unconfirmed: [],
     keep,
   }));
-  t.same(
+  t.strictSame(
     expired(volumes).map(old => old.map(({ id }) => id)),
     [
       ["h38", "h5"],
@@ -154,8 +154,8 @@ t.test("volumes that are copied together keep the same moments", async t => {
 t.test("a snapshot without its receipt stays as long as a backup could", async t => {
   const { keep } = DEFAULT_POLICY;
   const unconfirmed = [at(24 * 100), at(24 * 50), at(0)];
-  t.same(expired([{ complete: [], unconfirmed, keep }]), [[]]);
-  t.same(expired([{ complete: [at(24 * 101)], unconfirmed, keep }]), [[at(0)]]);
+  t.strictSame(expired([{ complete: [], unconfirmed, keep }]), [[]]);
+  t.strictSame(expired([{ complete: [at(24 * 101)], unconfirmed, keep }]), [[at(0)]]);
 });
 
 t.test("only confirmed backups count, in the order of their receipts", async t => {
@@ -164,18 +164,18 @@ t.test("only confirmed backups count, in the order of their receipts", async t =
     writer: 7,
   }));
   if (!first || !ahead || !failed || !last) throw new Error("four were made");
-  t.same(listed([first, ahead, failed, last], [first, ahead, last]), ["h2", "h900", "h1"]);
-  t.same(listed([{ ...first, writer: 8 }], [first]), [], "the receipt is of another cluster");
-  t.same(snapshotsIn([{ id: "by hand", tags: ["at=1"] }]), []);
+  t.strictSame(listed([first, ahead, failed, last], [first, ahead, last]), ["h2", "h900", "h1"]);
+  t.strictSame(listed([{ ...first, writer: 8 }], [first]), [], "the receipt is of another cluster");
+  t.strictSame(snapshotsIn([{ id: "by hand", tags: ["at=1"] }]), []);
 });
 
 t.test("backups of 0.3 count without a receipt", async t => {
   const old = [at(1), at(2, { generation: 2 }), at(3)];
-  t.same(listed(old), ["h2", "h3", "h1"], "the lost host has uploaded h3 after the restore");
-  t.same(listed([at(1), at(2_000), at(2)]), ["h2", "h1", "h2000"], "a clock was wrong");
+  t.strictSame(listed(old), ["h2", "h3", "h1"], "the lost host has uploaded h3 after the restore");
+  t.strictSame(listed([at(1), at(2_000), at(2)]), ["h2", "h1", "h2000"], "a clock was wrong");
   const confirmed = at(5, { writer: 7 });
-  t.same(listed([at(4, { generation: 9 }), confirmed], [confirmed]), ["h5", "h4"]);
-  t.same(
+  t.strictSame(listed([at(4, { generation: 9 }), confirmed], [confirmed]), ["h5", "h4"]);
+  t.strictSame(
     listed([confirmed, at(6)], [confirmed]),
     ["h6", "h5"],
     "a leader of 0.3 has made the last one",
@@ -188,7 +188,7 @@ t.test("backups of 0.3 count without a receipt", async t => {
 t.test("--at reaches every backup, and that of another cluster only by its exact time", async t => {
   const all = [4, 2, 3, 1].map(hour => ({ ...at(hour), isForeign: hour === 4 }));
   const chosen = (atMs: number | null) => preferred(all, atMs)[0]?.id;
-  t.same([null, ...[0, 1, 2, 3, 4, 5].map(hour => at(hour).atMs)].map(chosen), [
+  t.strictSame([null, ...[0, 1, 2, 3, 4, 5].map(hour => at(hour).atMs)].map(chosen), [
     "h2",
     undefined,
     "h1",
@@ -201,23 +201,26 @@ t.test("--at reaches every backup, and that of another cluster only by its exact
   t.notOk(isForeign(receipt, 7, 2), "the original wrote it before the restore");
   t.ok(isForeign({ ...receipt, writer: 9 }, 7, 2));
   t.ok(isForeign(receipt, 1, 2), "a copy of this cluster's disks wrote it");
-  t.same([isForeign(receipt, 1, 3), isForeign(receipt, 1, 0)], [false, false]);
+  t.strictSame([isForeign(receipt, 1, 3), isForeign(receipt, 1, 0)], [false, false]);
 });
 
 t.test("addresses are read as restic reads them", async t => {
-  t.same(s3PlaceOf("s3:http://10.0.0.1:9000/b/x/y"), {
+  t.strictSame(s3PlaceOf("s3:http://10.0.0.1:9000/b/x/y"), {
     isSecure: false,
     host: "10.0.0.1:9000",
     bucket: "b",
     prefix: "x/y/",
   });
   const amazon = s3PlaceOf("s3:s3.amazonaws.com/b");
-  t.same(endpointOf(amazon, "eu-west-3"), { host: "s3.eu-west-3.amazonaws.com", root: "/b/" });
-  t.same(
+  t.strictSame(endpointOf(amazon, "eu-west-3"), {
+    host: "s3.eu-west-3.amazonaws.com",
+    root: "/b/",
+  });
+  t.strictSame(
     [amazon.isSecure, regionIn(amazon.host), regionIn("s3.eu-central-1.amazonaws.com")],
     [true, null, "eu-central-1"],
   );
-  t.same(
+  t.strictSame(
     ["sftp:u@box:x", "sftp://u@box:23/x", "sftp://u@[::1]:22//x", "sftp://box//x"].map(sftpPlaceOf),
     [
       { login: "u@box", port: "", path: "x" },
@@ -233,12 +236,15 @@ t.test("only a whole list of the right directory is a listing", async t => {
     `<ListBucketResult xmlns="x"><Prefix>a/</Prefix>${inner}</ListBucketResult>`;
   const entries =
     "<Contents><Key>a/config</Key></Contents><CommonPrefixes><Prefix>a/keys/</Prefix></CommonPrefixes>";
-  t.same(pageOf(list(entries), "a/"), { names: ["config", "keys"], next: null });
+  t.strictSame(pageOf(list(entries), "a/"), { names: ["config", "keys"], next: null });
   const more = "<IsTruncated>true</IsTruncated>";
-  t.same(pageOf(list(`${more}<NextContinuationToken>x&amp;&#x3d;</NextContinuationToken>`), "a/"), {
-    names: [],
-    next: "x&=",
-  });
+  t.strictSame(
+    pageOf(list(`${more}<NextContinuationToken>x&amp;&#x3d;</NextContinuationToken>`), "a/"),
+    {
+      names: [],
+      next: "x&=",
+    },
+  );
   for (const text of [
     "",
     "<html></html>",
@@ -289,8 +295,8 @@ t.test("the recovery file", async t => {
     env: '# keys\r\nA="x"\r\nexport B=y \n',
     bad: "secret\n",
   });
-  t.same(readRecoveryFile(`${dir}/recovery`), ACCESS);
-  t.same(readVariables(`${dir}/env`), { A: "x", B: "y" });
+  t.strictSame(readRecoveryFile(`${dir}/recovery`), ACCESS);
+  t.strictSame(readVariables(`${dir}/env`), { A: "x", B: "y" });
   t.throws(() => readRecoveryFile(`${dir}/env`), /not a recovery file/);
   t.throws(() => readVariables(`${dir}/bad`), /line 1 is not NAME=VALUE$/);
   t.not(resticRepository(ACCESS, "a").password, resticRepository(ACCESS, "b").password);

@@ -68,7 +68,7 @@ t.test("nothing stops without that proof", async t => {
 });
 
 t.test("the bucket shows forced and restored clusters", async t => {
-  t.same(
+  t.strictSame(
     [[], ["7-100-900", "probe"], ["7-100-900", recoveryName(500)]].map(lastFoundingIn),
     [0, 100, 500],
   );

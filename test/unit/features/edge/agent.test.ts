@@ -12,5 +12,5 @@ t.test("host names are served while the agent of tasks fails", async t => {
   const change: EdgeChange = { action: "remove", kind: "edge", id: EDGE_ID };
   const both = withEdge(agent, { apply, problem: "", siteFaults: {}, lacksHttp2: false });
   await t.rejects(both.applyAssignments([change], false), full);
-  t.same(applied, [change]);
+  t.strictSame(applied, [change]);
 });

@@ -26,7 +26,7 @@ const SITES: readonly Site[] = [
 ];
 
 t.test("the proxy gets routes and certificates", async t => {
-  t.same(Object.fromEntries(siteFiles(DIR, planSites(SETTINGS, SITES, NONE))), {
+  t.strictSame(Object.fromEntries(siteFiles(DIR, planSites(SETTINGS, SITES, NONE))), {
     "shop.example.com.pem": PEM,
     "certificates.txt": `${DIR}/shop.example.com.pem [alpn h2,http/1.1] shop.example.com\n`,
     "secure.map": "shop.example.com 1\n",
@@ -45,7 +45,7 @@ t.test("the proxy gets routes and certificates", async t => {
 t.test("a certificate that the installed version refuses is left out", async t => {
   const served = (refused: string) =>
     planSites(SETTINGS, SITES, new Map([["shop.example.com", refused]])).certificates.size;
-  t.same([served(PEM), served("an earlier one")], [0, 1]);
+  t.strictSame([served(PEM), served("an earlier one")], [0, 1]);
 });
 
 t.test("the configuration fits the host", async t => {
@@ -62,8 +62,8 @@ t.test("idle connections outlast those of a trusted proxy", async t => {
     configText(HOST, { ...SETTINGS, front: { ...NO_FRONT, trusted } }).match(
       /(?<=timeout (client|http-keep-alive) )\d+s/g,
     );
-  t.same(limits([]), ["60s", "60s"]);
-  t.same(limits(["192.0.2.1/32"]), ["920s", "920s"]);
+  t.strictSame(limits([]), ["60s", "60s"]);
+  t.strictSame(limits(["192.0.2.1/32"]), ["920s", "920s"]);
 });
 
 t.test("no command is longer than HAProxy's buffer", async t => {
@@ -87,7 +87,7 @@ t.test("a small change of a map leaves its other lines alone", async t => {
       changeMap("M", [...before, ...others], [...others, ...after], 64),
       ({ text }) => text,
     );
-  t.same(
+  t.strictSame(
     texts(
       ["a.test/api/ 1\n", "a.test/ 2\n", "*.test/api/v1/ 3\n", "b.test/ 4\n"],
       ["b.test/ 5\n", "c.test/ 6\n", "c.test/api/ 7\n"],

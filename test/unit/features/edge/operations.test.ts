@@ -100,7 +100,7 @@ t.test("a program gets time to listen", async t => {
 t.test("a site names the ports of a program that listens elsewhere", async t => {
   const others = (listening: readonly number[]) =>
     edgeView(fill(new MemoryStore(), { status: { listening } }).view, NOW).sites[0]?.otherPorts;
-  t.same([[3000], [3000, 8080], []].map(others), [[3000], undefined, undefined]);
+  t.strictSame([[3000], [3000, 8080], []].map(others), [[3000], undefined, undefined]);
 });
 
 t.test("metrics and the list of tasks have the same reason", async t => {
@@ -136,7 +136,7 @@ t.test("labels of Traefik give names when the cluster understands them", async t
   t.match(await shown(), exactly([/^not in use: swarmd update --foreign-labels traefik$/]));
   const { note } = await understand("traefik");
   t.match(note, /^traefik: .*for name in shop; do swarmd service update --force \$name; done$/);
-  t.same(await shown(), [`${HOST} shop`, ""]);
+  t.strictSame(await shown(), [`${HOST} shop`, ""]);
   await create(rig, traefik("twin", HOST));
   const { sites } = await rig.client.call("edge.get", {}, never);
   const twin = sites.find(({ service }) => service === "twin");
@@ -146,5 +146,5 @@ t.test("labels of Traefik give names when the cluster understands them", async t
   const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }] as const;
   const TaskTemplate = { ContainerSpec: { Image: "traefik:3", Mounts } };
   await create(rig, aSpec("proxy", { TaskTemplate }));
-  t.same(await shown(), ["handled by service proxy, which runs Traefik"]);
+  t.strictSame(await shown(), ["handled by service proxy, which runs Traefik"]);
 });

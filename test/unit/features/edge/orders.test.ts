@@ -46,7 +46,7 @@ t.test("missing certificates and renewals are due", async t => {
     certificate("failed.example.com", { certificatePem: "", orderAtMs: 2_000, failures: 1 }),
   );
   const { due, nextMs } = planOrders(store.view, NOW);
-  t.same(due, ["new.example.com", "old.example.com"], "what waits longest is first");
+  t.strictSame(due, ["new.example.com", "old.example.com"], "what waits longest is first");
   t.equal(nextMs, 2_000, "the failed order is repeated");
 });
 
@@ -57,7 +57,7 @@ t.test("nothing is ordered for names with a certificate of the user", async t =>
     certificate("*.example.com", imported),
     certificate("b.example.org", imported),
   );
-  t.same(planOrders(store.view, NOW), { due: [], obsolete: [], nextMs: null });
+  t.strictSame(planOrders(store.view, NOW), { due: [], obsolete: [], nextMs: null });
 });
 
 t.test("a certificate of the user helps names whose order has failed", async t => {
@@ -71,7 +71,7 @@ t.test("a certificate of the user helps names whose order has failed", async t =
   const certificates = store.view.table("certificates");
   t.equal(certificateFor(certificates, "a.example.com")?.id, "*.example.com");
   t.equal(certificateFor(certificates, "b.example.com")?.id, "b.example.com", "it lasts longer");
-  t.same(planOrders(store.view, NOW).due, []);
+  t.strictSame(planOrders(store.view, NOW).due, []);
 });
 
 t.test("a try that a wrong clock has planned years ahead begins now", async t => {
@@ -81,7 +81,7 @@ t.test("a try that a wrong clock has planned years ahead begins now", async t =>
     certificate("failed.example.com", { orderAtMs: atMs, failures: 1 }),
     certificate("good.example.com", { orderAtMs: atMs }),
   );
-  t.same(planOrders(store.view, NOW).due, ["failed.example.com"]);
+  t.strictSame(planOrders(store.view, NOW).due, ["failed.example.com"]);
 });
 
 t.test("certificates that nothing uses are kept until they end", async t => {
@@ -93,18 +93,18 @@ t.test("certificates that nothing uses are kept until they end", async t => {
     certificate("never.example.com", { certificatePem: "", expiresAtMs: 0 }),
     certificate("own.example.com", { imported: true, orderAtMs: 0 }),
   );
-  t.same(planOrders(store.view, NOW).obsolete, ["never.example.com", "stale.example.com"]);
+  t.strictSame(planOrders(store.view, NOW).obsolete, ["never.example.com", "stale.example.com"]);
 });
 
 t.test("renewals and repetitions", async t => {
   t.equal(renewalMs({ notBeforeMs: 0, notAfterMs: 90 * DAY_MS }), 60 * DAY_MS);
   t.equal(renewalMs({ notBeforeMs: 0, notAfterMs: 6 * DAY_MS }), 3 * DAY_MS);
-  t.same(
+  t.strictSame(
     [1, 2, 3, 4, 9].map(failures => retryMs(failures)),
     [60_000, 600_000, 6_000_000, DAY_MS, DAY_MS],
   );
   t.equal(retryMs(1, 3_600_000), 3_600_000, "the authority asks for an hour");
-  t.same(
+  t.strictSame(
     [5_000, DAY_MS].map(askedMs => limitedRetryMs(9, askedMs)),
     [1_200_000, DAY_MS],
   );

@@ -21,9 +21,9 @@ t.test("ports without a program are found, and those with one are seldom asked",
   const { server: gone, port: closed } = await listen(t);
   await new Promise(done => gone.close(done));
   const both = [port, closed].map(one => ({ address: ADDRESS, port: one }));
-  t.same(await check.refusing(both), both.slice(1));
+  t.strictSame(await check.refusing(both), both.slice(1));
   await new Promise(done => server.close(done));
-  t.same(await check.refusing(both), both.slice(1), "it has answered a moment ago");
+  t.strictSame(await check.refusing(both), both.slice(1), "it has answered a moment ago");
   clock.advance(11 * 60_000);
-  t.same(await check.refusing(both), both);
+  t.strictSame(await check.refusing(both), both);
 });

@@ -87,9 +87,9 @@ t.test("a certificate is renewed when its authority wants it, and once", async t
   await runUntil(store, isPlanned, "the second certificate has its time");
   const identifiers = [{ type: "dns", value: HOST }];
   const [first, question, second, ...rest] = authority.asked;
-  t.same(first, { identifiers });
+  t.strictSame(first, { identifiers });
   t.type(question, "string");
-  t.same(second, { identifiers, replaces: question });
+  t.strictSame(second, { identifiers, replaces: question });
   t.equal(rest.length, 1, "the time of the second certificate");
 
   const planned = row()?.orderAtMs;
@@ -107,7 +107,7 @@ t.test("an authority may not know the certificate that is replaced", async t => 
   const store = await storeWith(authority.directory);
   await runUntil(store, () => authority.issued === 2, "the renewal");
   const orders = authority.asked.filter(asked => typeof asked !== "string");
-  t.same(
+  t.strictSame(
     orders.map(order => "replaces" in order),
     [false, true, false],
   );

@@ -56,7 +56,7 @@ t.test("a long log is read whole, in pages that fit into an answer", async t => 
   await create(rig, aSpec("shop", { Labels: { "swarmd.host": host } }));
   const read = (count: number) =>
     rig.client.call("edge.requests", { name: host, afterMs: 0, count }, never);
-  t.same((await read(10_000)).map(({ path }) => path).sort(), paths.toSorted());
+  t.strictSame((await read(10_000)).map(({ path }) => path).sort(), paths.toSorted());
   t.equal((await read(3_000)).length, 3_000);
 });
 
@@ -66,7 +66,7 @@ t.test(
     const log = [200, 4_000, 6_000]
       .map(ms => `- - > ${ms} ::1 -1 0 ${ms} CH GET a.test /`)
       .join("\n");
-    t.same(
+    t.strictSame(
       readSample(log, 0).map(one => `${one.isUnanswered} ${one.failure}`),
       ["false null", "true null", "true abandoned"],
     );

@@ -77,17 +77,17 @@ t.test("a redirected name has an owner and a certificate, and a wildcard orders 
   t.match(rig.sent("new", `www.${HOST}`), { routes: exactly([{ path: "", redirect: HOST }]) });
   const rival = aSpec("blog", { Labels: { "swarmd.host": `www.${HOST}` } });
   t.match(await refused(create(rig, rival)), /belongs to service shop/);
-  t.same(planOrders(rig.store.view, 0).due, [HOST, `www.${HOST}`]);
+  t.strictSame(planOrders(rig.store.view, 0).due, [HOST, `www.${HOST}`]);
   t.match(rig.shown(`*.${HOST}`)?.problem, `swarmd edge import '*.${HOST}'`);
   await rig.client.call("edge.on", { front: { noCertificates: true } }, never);
-  t.same(planOrders(rig.store.view, 0).due, []);
+  t.strictSame(planOrders(rig.store.view, 0).due, []);
 });
 
 t.test("a site is closed until its secret has valid lines", async t => {
   const rig = await cluster();
   rig.serve("shop", { ...NAMED, "swarmd.host.users": "users" });
   const hashes = () => JSON.stringify(rig.sent("new")).match(/"hashes":(.*?\])/)?.[1];
-  t.same(
+  t.strictSame(
     [hashes(), rig.shown()?.problem.split(":")[0]],
     ["[]", "closed, because secret users does not exist"],
   );
@@ -101,7 +101,7 @@ t.test("a site is closed until its secret has valid lines", async t => {
     rig.store.put({ op: "delete", table: "secrets", id: "users" });
   }
   rig.putSecret("users", "\uFEFFann:a:b\r\n\r\n# left\nbo:c d");
-  t.same([hashes(), rig.shown()?.problem], ['["<<users>:ann:a:b>","<<users>:bo:c d>"]', ""]);
+  t.strictSame([hashes(), rig.shown()?.problem], ['["<<users>:ann:a:b>","<<users>:bo:c d>"]', ""]);
 });
 
 t.test("an update warns of a secret that closes the site", async t => {
@@ -120,9 +120,9 @@ t.test("hosts that would need the PROXY protocol are named", async t => {
   const { client } = await cluster();
   const named = async (front: object) =>
     (await client.call("edge.on", { front }, never)).hostsTakenForProxies;
-  t.same(await named({ trusted: ["cloudflare", "10.0.0.0/24"] }), []);
+  t.strictSame(await named({ trusted: ["cloudflare", "10.0.0.0/24"] }), []);
   t.ok((await named({ proxyProtocol: true }))?.includes("new"));
-  t.same(await named({ trusted: ["10.0.0.200"] }), []);
+  t.strictSame(await named({ trusted: ["10.0.0.200"] }), []);
 });
 
 t.test("a stack finds its own secret by the short name, and none of another stack", async t => {
@@ -169,7 +169,10 @@ t.test("ways around a rule are named", async t => {
 
 t.test("a name moves between services together with its protection", async t => {
   const Labels = { ...NAMED, "swarmd.host.users": "users", "swarmd.host.allow": "::1" };
-  t.same(withHostNamesOf({ Labels: {} }, { Labels: { ...Labels, other: "" } }).Labels, Labels);
+  t.strictSame(
+    withHostNamesOf({ Labels: {} }, { Labels: { ...Labels, other: "" } }).Labels,
+    Labels,
+  );
 });
 
 t.test("the settings for a proxy in front", async t => {
@@ -202,7 +205,7 @@ t.test("maintenance keeps its page, and outlives the service", async t => {
   await set(true, "<p>\nsoon");
   t.match(rig.sent("new"), { isInMaintenance: true, page: btoa("<p> soon") });
   await set(false);
-  t.same(Object.keys(rig.sent("new") ?? {}), ["id", "routes", "pem", "page"]);
+  t.strictSame(Object.keys(rig.sent("new") ?? {}), ["id", "routes", "pem", "page"]);
   rig.store.put({ op: "delete", table: "services", id: "shop" });
   await set(false, "");
   t.equal(rig.store.view.table("maintenance").size, 0);
@@ -217,19 +220,19 @@ t.test("the traffic of all hosts is added up, and mostly errors are a problem", 
       return { sites: [{ site: HOST, requests, errors }] };
     };
     const traffic = await askTraffic(rig.store.view, { ask }, never);
-    t.has(traffic.get(HOST), { requests: 2 * requests, errors: 2 * errors });
+    t.hasStrict(traffic.get(HOST), { requests: 2 * requests, errors: 2 * errors });
     return edgeView(rig.store.view, 0).sites.map(site => withTraffic(site, traffic).problem)[0];
   };
   t.match(await problem(10, 9), /^90% of the responses .* 5xx: see swarmd logs shop$/);
-  t.same([await problem(10, 5), await problem(2, 2)], ["", ""]);
+  t.strictSame([await problem(10, 5), await problem(2, 2)], ["", ""]);
 });
 
 t.test("a network becomes prefixes of hexadecimal digits", async t => {
-  t.same(hexPrefixes("10.0.0.0/8"), ["8/0A"]);
-  t.same(hexPrefixes("0.0.0.0/0"), ["8/"]);
-  t.same(hexPrefixes("192.0.2.128/27"), ["8/C000028", "8/C000029"]);
-  t.same(hexPrefixes("fc00::/7"), ["32/FC", "32/FD"]);
-  t.same(hexPrefixes("::1/128"), [`32/${"1".padStart(32, "0")}`]);
+  t.strictSame(hexPrefixes("10.0.0.0/8"), ["8/0A"]);
+  t.strictSame(hexPrefixes("0.0.0.0/0"), ["8/"]);
+  t.strictSame(hexPrefixes("192.0.2.128/27"), ["8/C000028", "8/C000029"]);
+  t.strictSame(hexPrefixes("fc00::/7"), ["32/FC", "32/FD"]);
+  t.strictSame(hexPrefixes("::1/128"), [`32/${"1".padStart(32, "0")}`]);
 });
 
 t.test("rules in labels of Traefik count after the labels are switched on again", async t => {

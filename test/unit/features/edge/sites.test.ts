@@ -51,13 +51,13 @@ t.test("only nodes of the edge get names and keys", async t => {
   const idsOf = (id: string): readonly string[] => [
     ...sites.itemsFor(store.view.table("nodes").get(id)).keys(),
   ];
-  t.same(
+  t.strictSame(
     idsOf("w2"),
     [EDGE_ID, "shop.example.com"],
     "a node without HAProxy gets the sites, because it may be installed later",
   );
-  t.same(idsOf("w1"), [], "a node that the constraints exclude gets no site");
-  t.same(idsOf("old"), [], "a node whose release does not know the edge gets no site");
+  t.strictSame(idsOf("w1"), [], "a node that the constraints exclude gets no site");
+  t.strictSame(idsOf("old"), [], "a node whose release does not know the edge gets no site");
 });
 
 t.test("a node is sent what has changed", async t => {
@@ -69,7 +69,7 @@ t.test("a node is sent what has changed", async t => {
       .incremental(sites.itemsFor(store.view.table("nodes").get("w1")))
       .map(change => `${change.action} ${change.action === "remove" ? change.id : change.item.id}`);
   sites.reset(store.view);
-  t.same(next(), [`update ${EDGE_ID}`, "update shop.example.com"]);
+  t.strictSame(next(), [`update ${EDGE_ID}`, "update shop.example.com"]);
   let mayConcern: boolean | null = null;
   store.onCommit((commit: Commit) => {
     mayConcern = sites.observe(commit, store.view);
@@ -86,13 +86,13 @@ t.test("a node is sent what has changed", async t => {
   };
   store.put({ op: "create", table: "certificates", row });
   t.equal(mayConcern, true);
-  t.same(next(), ["update shop.example.com"]);
-  t.same(next(), []);
+  t.strictSame(next(), ["update shop.example.com"]);
+  t.strictSame(next(), []);
   const fields = { problem: "limit reached", orderAtMs: 2 };
   store.put({ op: "patch", table: "certificates", id: row.id, fields });
   t.equal(mayConcern, false, "a thousand names without address do not keep the leader busy");
   store.put({ op: "delete", table: "edge", id: EDGE_ID });
-  t.same(next(), [`remove ${EDGE_ID}`, "remove shop.example.com"]);
+  t.strictSame(next(), [`remove ${EDGE_ID}`, "remove shop.example.com"]);
 });
 
 t.test("a name that moves keeps its route until the allocator has given the new one", async t => {
@@ -147,7 +147,7 @@ t.test("following commits gives the same sites as reading the whole state", asyn
     else store.put({ op: "create", table: "certificates", row: row as never });
     const fresh = new EdgeSites(String);
     fresh.reset(store.view);
-    t.same(itemsOf(sites), itemsOf(fresh));
+    t.strictSame(itemsOf(sites), itemsOf(fresh));
   }
 });
 

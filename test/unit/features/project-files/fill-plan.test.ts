@@ -123,12 +123,12 @@ t.test("a journal is neither put beside a database, nor does it lose its databas
     ]);
   const own = new Map([["app.db", file("production")]]);
   fill(NO_MANIFEST, own, version("developer"));
-  t.same([...own.keys()], ["app.db"]);
+  t.strictSame([...own.keys()], ["app.db"]);
   const sent = new Map<string, FileEntry>();
   const manifest = fill(NO_MANIFEST, sent, new Map([["app.db", file("seed")]]));
   sent.set("app.db-wal", file("production"));
   fill(fill(manifest, sent, version("developer")), sent, new Map());
-  t.same([...sent.values()], [file("seed"), file("production")]);
+  t.strictSame([...sent.values()], [file("seed"), file("production")]);
 });
 
 t.test("only a rollback takes back the untracked files that the last fill has added", async t => {

@@ -186,8 +186,8 @@ t.test("a mount of an image becomes a read-only bind of its files", async t => {
     { name: "files/link", type: "symlink", linkname: "conf/a" },
   ]);
   const path = await mount(image);
-  t.same(state.mounts, [{ Type: "bind", Source: path, Target: "/app", ReadOnly: true }]);
-  t.same(contentOf(path), { conf: null, "conf/a": "one", empty: "", run: "#!", link: null });
+  t.strictSame(state.mounts, [{ Type: "bind", Source: path, Target: "/app", ReadOnly: true }]);
+  t.strictSame(contentOf(path), { conf: null, "conf/a": "one", empty: "", run: "#!", link: null });
   t.equal(readlinkSync(join(path, "link")), "conf/a");
   t.equal(lstatSync(join(path, "run")).mode & 0o7777, 0o755);
   t.equal(lstatSync(unpacked).mode & 0o777, 0o700);
@@ -202,7 +202,7 @@ t.test("a mount of an image becomes a read-only bind of its files", async t => {
   t.equal(readdirSync(unpacked).length, 1, "the files stay while a container mounts them");
   state.mounts = [];
   await projectFiles.sweep(signal);
-  t.same(readdirSync(unpacked), []);
+  t.strictSame(readdirSync(unpacked), []);
 });
 
 t.test("an invalid image is refused, and nothing of it stays", async t => {
@@ -226,7 +226,7 @@ t.test("an invalid image is refused, and nothing of it stays", async t => {
   await t.rejects(mount(imageOf([{ name: "files", size: 9, text: "half" }])), {
     code: "unavailable",
   });
-  t.same(readdirSync(unpacked), []);
+  t.strictSame(readdirSync(unpacked), []);
   t.notOk(existsSync(join(dir, "x")));
 });
 
@@ -244,7 +244,7 @@ t.test("a volume is filled at the start, and follows the project", async t => {
   const work = volumeWork(imageOf(tree(first), true));
   const { id } = await executor.create(work, signal);
   t.match(state.volume, { Name: "v" });
-  t.same(state.mounts, [
+  t.strictSame(state.mounts, [
     {
       Type: "volume",
       Source: "v",
@@ -252,16 +252,16 @@ t.test("a volume is filled at the start, and follows the project", async t => {
       VolumeOptions: { Labels: { a: "b" }, NoCopy: true },
     },
   ]);
-  t.same(contentOf(data), {}, "the task before it may still run");
+  t.strictSame(contentOf(data), {}, "the task before it may still run");
   await Promise.all([executor.start(id, work, signal), executor.start(id, work, signal)]);
-  t.same(contentOf(data), first);
+  t.strictSame(contentOf(data), first);
   const { ino } = lstatSync(join(data, "same"));
   const second = { a: "2", same: "s", turns: null, "turns/z": "z", back: "file" };
   t.equal(await deploy(tree(second)), "");
-  t.same(contentOf(data), second);
+  t.strictSame(contentOf(data), second);
   t.equal(lstatSync(join(data, "same")).ino, ino);
   await deploy(tree(second).map(entry => ({ ...entry, mode: 0o700 })));
-  t.same(
+  t.strictSame(
     ["a", "turns"].map(name => lstatSync(join(data, name)).mode & 0o777),
     [0o700, 0o700],
   );
@@ -280,7 +280,7 @@ t.test("what a container wrote stays, and the task says so", async t => {
     "volume v keeps a container's version of changed, created, deleted, not the project's, and " +
     "keeps leaves, which the project no longer has";
   t.equal(await deploy(image), note);
-  t.same(contentOf(data), { changed: "c", own: "c", created: "c", plain: "2", leaves: "1" });
+  t.strictSame(contentOf(data), { changed: "c", own: "c", created: "c", plain: "2", leaves: "1" });
   if (isRoot)
     t.match(
       [data, join(data, "plain")].map(path => lstatSync(path).uid),
@@ -303,13 +303,13 @@ t.test("the manifest of 0.5 leaves a running container's volume, which still fol
   const { data, state, deploy, projectFiles } = await aNode(t);
   await deploy(tree({ a: "1" }));
   await packManifest(data);
-  t.same(readdirSync(data).sort(), [MANIFEST, "a"]);
+  t.strictSame(readdirSync(data).sort(), [MANIFEST, "a"]);
   state.mounts = [{ Name: "shop_html-0a1b2c" }];
   await projectFiles.hideManifests(signal);
-  t.same(contentOf(data), { a: "1" });
+  t.strictSame(contentOf(data), { a: "1" });
   writeFileSync(join(data, MANIFEST), "a container cannot replace it");
   await deploy(tree({ a: "2" }));
-  t.same(contentOf(data), { a: "2" });
+  t.strictSame(contentOf(data), { a: "2" });
 });
 
 t.test("links in a volume are not followed", async t => {
@@ -330,7 +330,7 @@ t.test("links in a volume are not followed", async t => {
     await deploy(tree({ a: "2", sub: null, "sub/a": "2", "sub/b": "2" })),
     /of a, sub\/a, sub\/b,/,
   );
-  t.same(contentOf(outside), { a: "1" });
+  t.strictSame(contentOf(outside), { a: "1" });
 });
 
 t.test("a single file is mounted by a hard link beside its volume", async t => {
@@ -350,12 +350,12 @@ t.test("a single file is mounted by a hard link beside its volume", async t => {
   writeFileSync(Source, "c");
   const third = version("3");
   t.match(await deploy(third), /container's version of file/);
-  t.same(contentOf(data), { file: "c" });
+  t.strictSame(contentOf(data), { file: "c" });
 
   rmSync(join(data, "file"));
   symlinkSync(join(data, MANIFEST), join(data, "file"));
   await t.rejects(deploy(third), /file is not a regular file: remove it/);
-  t.same(contentOf(join(Source, "..")), { file: "c" });
+  t.strictSame(contentOf(join(Source, "..")), { file: "c" });
   rmSync(join(data, "file"));
   await deploy(third);
   t.equal(readFileSync(Source, "utf8"), "3");
@@ -386,5 +386,5 @@ t.test("files belong to the user with whom the Engine runs the container", async
     nobody: [0, 0],
   };
   for (const [spec, [uid, gid]] of Object.entries(cases))
-    t.same(await ownerOf(spec, read), { uid, gid }, spec);
+    t.strictSame(await ownerOf(spec, read), { uid, gid }, spec);
 });

@@ -19,9 +19,9 @@ t.test("created services run nothing, and then start in their order", async t =>
   for (const isJob of [true, "global"] as const) {
     const cluster = new ProjectCluster();
     await cluster.up({}, { Services: shop(1, isJob).map(stopped) });
-    t.same(cluster.pass(40).started, []);
+    t.strictSame(cluster.pass(40).started, []);
     await startAll(cluster);
-    t.same([...new Set(cluster.started)], ["db:1", "migrate:1", "web:1"]);
+    t.strictSame([...new Set(cluster.started)], ["db:1", "migrate:1", "web:1"]);
   }
 });
 
@@ -31,7 +31,7 @@ t.test("after a rollback, a start does not run the migration that was only creat
   await cluster.pass(40).up({}, { Services: shop(2).map(stopped) });
   await cluster.pass(40).rollBack();
   await startAll(cluster.pass(40));
-  t.same([...new Set(cluster.started)], ["db:1", "migrate:1", "web:1"]);
+  t.strictSame([...new Set(cluster.started)], ["db:1", "migrate:1", "web:1"]);
 });
 
 t.test("docker start finds only a stopped service, by the names of docker compose", async t => {
@@ -41,11 +41,11 @@ t.test("docker start finds only a stopped service, by the names of docker compos
   const find = (ref: string) => cluster.call("service.startable", { ref });
   const db = { id: cluster.store.view.serviceByName("shop_db")?.id };
   const names = ["sql", "shop-db-1", "shop-web-1", "db"];
-  t.same(await Promise.all(names.map(find)), [db, db, null, null]);
+  t.strictSame(await Promise.all(names.map(find)), [db, db, null, null]);
 });
 
 t.test("a service does not wait for a dependency that was left out", async t => {
   const cluster = new ProjectCluster();
   await cluster.up({ web: { image: "web:1", after: "db" } });
-  t.same(cluster.pass(40).started, ["web:1"]);
+  t.strictSame(cluster.pass(40).started, ["web:1"]);
 });

@@ -37,15 +37,15 @@ t.test("a grace period stays only with the tasks that the next change ends", asy
   await cluster.give(5);
   await cluster.up(shop("2", 1));
   const ending = ["db.2 5000", "web.1 5000", "web.2 5000"];
-  t.same(cluster.pass(1).given(), ending);
-  t.same(cluster.pass(90).given(), ending, "also one that still waits for its turn");
+  t.strictSame(cluster.pass(1).given(), ending);
+  t.strictSame(cluster.pass(90).given(), ending, "also one that still waits for its turn");
 });
 
 t.test("a grace period ends if its command changes nothing", async t => {
   const cluster = await deployed();
   await cluster.give(0);
   t.equal(cluster.pass(30).given().length, 4);
-  t.same(cluster.pass(31).given(), []);
+  t.strictSame(cluster.pass(31).given(), []);
 });
 
 t.test("a grace period is refused if it is too long, or if a node would ignore it", async t => {
@@ -53,5 +53,5 @@ t.test("a grace period is refused if it is too long, or if a node would ignore i
   t.match(await refused(cluster.give(999_999_999)), /must be 0 to 604800 seconds/);
   setVersion(cluster.store, "0.7.0");
   t.match(await refused(cluster.give(1)), /node .* runs an older swarmd/);
-  t.same(cluster.given(), []);
+  t.strictSame(cluster.given(), []);
 });

@@ -37,11 +37,11 @@ for (const everyS of [0, 1]) {
         failure: { reason: /shop.example.com answers with 500/ },
       });
       await world.run(30);
-      t.same(
+      t.strictSame(
         world.statuses.filter(status => status !== 200),
         [],
       );
-      t.same(world.runs(), ["db db:1", "web app:1", "web app:1", "web app:1"]);
+      t.strictSame(world.runs(), ["db db:1", "web app:1", "web app:1", "web app:1"]);
     },
   );
 }
@@ -111,7 +111,11 @@ t.test("a first release, an attempt at a fix and a rollback are not judged", asy
     await world.finish();
     t.equal(world.release?.state, "deployed");
   }
-  t.same(world.release?.sites?.notes, ["shop.example.com answers with 500"], "the rollback warns");
+  t.strictSame(
+    world.release?.sites?.notes,
+    ["shop.example.com answers with 500"],
+    "the rollback warns",
+  );
 });
 
 t.test("a rollback says so if its site never accepts a connection", async t => {
@@ -121,7 +125,7 @@ t.test("a rollback says so if its site never accepts a connection", async t => {
   world.programs.set("app:1", () => NO_ANSWER);
   await world.rollBack(1);
   await world.finish();
-  t.same(world.release?.sites?.notes, ["shop.example.com gives no answer"]);
+  t.strictSame(world.release?.sites?.notes, ["shop.example.com gives no answer"]);
 });
 
 t.test("the label gives another path, or none", async t => {
@@ -321,16 +325,16 @@ t.test("a hung replica gets no visitors until it answers, but most replicas stay
       .filter(task => task.ejection)
       .map(({ slot }) => slot);
   };
-  t.same(await hang(2), [2]);
+  t.strictSame(await hang(2), [2]);
   t.match(await world.problems(), exactly([{ text: /^shop_web.2 on \S+ gets no visitors/ }]));
-  t.same(await hang(1, 2), [2]);
-  t.same(await hang(1, 2, 3), []);
-  t.same(await hang(3), [3]);
-  t.same(await hang(), []);
+  t.strictSame(await hang(1, 2), [2]);
+  t.strictSame(await hang(1, 2, 3), []);
+  t.strictSame(await hang(3), [3]);
+  t.strictSame(await hang(), []);
 });
 
 t.test("good releases neither fail nor are blamed", async t => {
-  for (const seed of [1, 2, 13]) t.same(await wrongVerdicts(seed), []);
+  for (const seed of [1, 2, 13]) t.strictSame(await wrongVerdicts(seed), []);
 });
 
 t.test("errors behind an unchanged site take back the project's code, but no database", async t => {

@@ -62,6 +62,6 @@ t.test("a service waits for its removed host until the file names another one", 
   cluster.store.put({ op: "delete", table: "nodes", id: first });
   t.equal((await up("db:1")).host, first);
   t.match((await up("db:bad", second)).warnings.join(), `/srv/db starts EMPTY on ${second}`);
-  t.same([tiedHost(service().spec), cluster.runs()], [second, ["db db:1"]]);
+  t.strictSame([tiedHost(service().spec), cluster.runs()], [second, ["db db:1"]]);
   t.match((await cluster.rollBack(1)).warnings?.join(), `shop_db stays on ${second}`);
 });

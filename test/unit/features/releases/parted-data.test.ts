@@ -39,6 +39,6 @@ t.test("status names a database whose kept volume is beside its directory", asyn
     };
     return problemsOf(sim.store.view, facts).filter(({ kind }) => kind === "data");
   };
-  t.same(problems("/data/16"), []);
+  t.strictSame(problems("/data/16"), []);
   t.match(problems("/other"), exactly([{ level: "urgent", text: "db loses its database" }]));
 });

@@ -14,9 +14,9 @@ t.test(
       return views.map(one => one.occupied ?? []);
     };
     await cluster.up({ app: { volume: OUTER }, tool: { volume: INNER } });
-    t.same(await occupied(), [[], []]);
+    t.strictSame(await occupied(), [[], []]);
     await cluster.up({ app: { volume: OUTER }, tool: {} });
-    t.same(await occupied(), [["sub"], []]);
+    t.strictSame(await occupied(), [["sub"], []]);
   },
 );
 
@@ -25,7 +25,7 @@ t.test("inner paths stay inside the outer one", async t => {
     path,
     sinceMs: 0,
   }));
-  t.same(
+  t.strictSame(
     ["./", "./a", "..", ""].map(outer => innerPaths(outer, all).map(({ path }) => path)),
     [["a", "ab", "a/b"], ["b"], ["x"], []],
   );

@@ -160,15 +160,15 @@ t.test(
     await shop.release(2);
     t.match(await shop.undo(), { returnsTo: 1, isOneMoment: true });
     t.equal(shop.parts.length, 2);
-    t.same(shop.pass(5).runs(), V2, "the services run during the download");
+    t.strictSame(shop.pass(5).runs(), V2, "the services run during the download");
     t.match(await refused(shop.up(version(3))), /is being restored/);
     t.match(await refused(shop.rollBack()), /is being restored/);
-    t.same(shop.fill().runs(), []);
+    t.strictSame(shop.fill().runs(), []);
     shop.started.length = 0;
     shop.install(shop.parts.slice(0, 1)).changeLeader();
-    t.same(shop.pass(5).runs(), []);
+    t.strictSame(shop.pass(5).runs(), []);
     shop.install(shop.parts.slice(1)).pass(20);
-    t.same([shop.started[0], shop.started.toSorted()], ["db:1", ["api:1", "db:1", "web:1"]]);
+    t.strictSame([shop.started[0], shop.started.toSorted()], ["db:1", ["api:1", "db:1", "web:1"]]);
     t.match(shop.progress, { state: "done", release: 3, undo: { release: 2 } });
     t.match((await shop.history()).at(-1), /^3 rollback, deployed/);
 
@@ -180,7 +180,7 @@ t.test(
       mayDestroy(shop.store.view, { action: "remove", nodeId: node, name }),
       /is being moved/,
     );
-    t.same(shop.fill().install().pass(20).runs(), V2);
+    t.strictSame(shop.fill().install().pass(20).runs(), V2);
   },
 );
 
@@ -205,12 +205,12 @@ t.test("a plan may be cut after the release, and after each service", async t =>
       .table("services")
       .unordered()
       .map(({ spec }) => readService(spec));
-    t.same(
+    t.strictSame(
       wanted.filter(({ replicas, isJob }) => !isJob && replicas > 0),
       [],
     );
   }
-  t.same(shop.pass(20).runs(), V1);
+  t.strictSame(shop.pass(20).runs(), V1);
   t.equal(releasesOf(store.view, "shop").length, 3);
 });
 
@@ -221,7 +221,7 @@ t.test("a migration whose work was undone runs again with the next release", asy
   await shop.undo();
   shop.started.length = 0;
   shop.fill().install().pass(20);
-  t.same(shop.started.toSorted(), ["api:1", "db:1", "web:1"], "no job runs in the undo");
+  t.strictSame(shop.started.toSorted(), ["api:1", "db:1", "web:1"], "no job runs in the undo");
   await shop.release(9);
   t.ok(shop.started.includes("migrate:9"));
 });
@@ -236,7 +236,7 @@ t.test(
     shop.setNode(nodeId, "down", "active");
     t.match(shop.pass(5).progress, { state: "failed", text: /is down/ });
     shop.setNode(nodeId, "ready", "active");
-    t.same(shop.pass(20).runs(), V2);
+    t.strictSame(shop.pass(20).runs(), V2);
   },
 );
 
@@ -249,7 +249,7 @@ t.test("after an order it waits for the host, and a user who gives up starts not
   shop.install(first && [first]);
   t.match(await refused(cancel()), /about to end/);
   shop.setNode(second?.toId ?? "", "down", "active");
-  t.same(shop.pass(60).runs(), []);
+  t.strictSame(shop.pass(60).runs(), []);
   t.match(
     restoreProblems(shop.store.view),
     exactly([{ level: "urgent", detail: /is down.*volume cancel/ }]),
@@ -257,7 +257,7 @@ t.test("after an order it waits for the host, and a user who gives up starts not
   await cancel();
   shop.setNode(second?.toId ?? "", "ready", "active");
   shop.clock.advance(7_200_000);
-  t.same(shop.pass(10).runs(), []);
+  t.strictSame(shop.pass(10).runs(), []);
   t.match(
     restoreProblems(shop.store.view),
     exactly([{ detail: /rollback --data 1.*shop start$/, command: "swarmd volume moves" }]),
@@ -266,13 +266,13 @@ t.test("after an order it waits for the host, and a user who gives up starts not
   t.match(await refused(shop.rollBack()), /failed half-way/);
   t.match(backupSource(shop.store.view, "shop_db").blocker, /half-way/);
   await shop.undo({ to: 1 });
-  t.same(shop.fill().install().pass(20).runs(), V1);
+  t.strictSame(shop.fill().install().pass(20).runs(), V1);
   t.match(
     shop.progress,
     { state: "done", undo: undefined },
     "what it has replaced was partly restored",
   );
-  t.same(restoreProblems(shop.store.view), []);
+  t.strictSame(restoreProblems(shop.store.view), []);
 });
 
 t.test("restore keeps the code, and a later rollback passes it by", async t => {
@@ -286,7 +286,7 @@ t.test("restore keeps the code, and a later rollback passes it by", async t => {
       /may lack the work of migrate/,
     ]),
   });
-  t.same(shop.fill().install().pass(20).runs(), V2);
+  t.strictSame(shop.fill().install().pass(20).runs(), V2);
   t.match(await shop.rollBack(), { returnsTo: 1 });
 });
 
@@ -295,7 +295,7 @@ t.test("restore does not keep a release that may still fail", async t => {
   await shop.release("bad", shop.backUp(), 1);
   t.match(await refused(shop.undo({ to: null })), /release 2 of shop is still being deployed/);
   await shop.pass(40).undo({ to: null });
-  t.same(shop.fill().install().pass(20).runs(), V1);
+  t.strictSame(shop.fill().install().pass(20).runs(), V1);
 });
 
 t.test("a plan says so if paused backups leave a release without one", async t => {
@@ -325,9 +325,9 @@ t.test("the services run until a command of compose run has ended", async t => {
   await shop.up({ run: { image: "slow:1", isJob: true, labels: { "swarmd.run": "started" } } });
   await shop.pass(5).undo({ to: 1 });
   t.match(shop.fill().pass(20).progress, { state: "running", text: /shop_run/ });
-  t.same(shop.runs(), ["api api:2", "db db:1", "run slow:1", "web web:2"]);
+  t.strictSame(shop.runs(), ["api api:2", "db db:1", "run slow:1", "web web:2"]);
   shop.busy.clear();
-  t.same(shop.pass(20).runs(), []);
+  t.strictSame(shop.pass(20).runs(), []);
 });
 
 const FAILING_MIGRATION = {
@@ -344,8 +344,8 @@ t.test("a migration that has not begun does not start during a restore", async t
     await shop.undo({ to: 1 });
     shop.started.length = 0;
     shop.fill().busy.clear();
-    t.same(shop.pass(30).started, [], name);
-    t.same(shop.install().pass(40).started.sort(), ["api:1", "db:1", "web:1"], name);
+    t.strictSame(shop.pass(30).started, [], name);
+    t.strictSame(shop.install().pass(40).started.sort(), ["api:1", "db:1", "web:1"], name);
     t.match(shop.progress, { state: "done" }, name);
   }
 });
@@ -360,7 +360,7 @@ t.test("neither a global job nor a waiting compose run meets the restored data",
   await shop.pass(1).undo({ to: 1 });
   shop.started.length = 0;
   shop.fill().busy.clear();
-  t.same(shop.pass(10).install().pass(40).started.sort(), ["api:1", "db:1", "web:1"]);
+  t.strictSame(shop.pass(10).install().pass(40).started.sort(), ["api:1", "db:1", "web:1"]);
   t.match((await shop.history()).at(-1), /rollback, deployed/);
   await shop.release(2, shop.backUp(), 40, job(2));
   t.ok(shop.started.includes("migrate:2"), "the next deployment runs the job");
@@ -372,9 +372,9 @@ t.test("no client starts a service on mixed data, unless it starts them all", as
   await shop.undo();
   for (const move of shop.fill().parts) shop.report(move, { phase: "failed", isTorn: true });
   for (const name of ["db", "api"]) await shop.update(name, started);
-  t.same(shop.pass(10).runs(), []);
+  t.strictSame(shop.pass(10).runs(), []);
   await shop.update("web", started);
-  t.same(shop.pass(20).runs(), V2);
+  t.strictSame(shop.pass(20).runs(), V2);
 });
 
 t.test("a migration does not continue on mixed data without the user's consent", async t => {
@@ -383,7 +383,7 @@ t.test("a migration does not continue on mixed data without the user's consent",
   await shop.undo({ to: 1 });
   shop.started.length = 0;
   for (const move of shop.fill().parts) shop.report(move, { phase: "failed", isTorn: true });
-  t.same(shop.pass(30).started, []);
+  t.strictSame(shop.pass(30).started, []);
   const tasks = shop.store.view.table("tasks").unordered();
   t.match(tasks.map(({ status }) => status.err).join(), /restore of shop has failed half-way/);
   for (const move of shop.store.view.table("moves").unordered())
@@ -411,14 +411,14 @@ t.test("a migration waits for its database when mixed data is accepted", async t
   for (const move of shop.fill().parts) shop.report(move, { phase: "failed", isTorn: true });
   shop.pass(30).started.length = 0;
   await shop.call("stack.consent", { name: "shop", mixedData: true, interruptJobs: false });
-  t.same(shop.pass(10).started, []);
+  t.strictSame(shop.pass(10).started, []);
   const moment = { view: shop.store.view, nowMs: shop.clock.nowMs() };
   const db = moment.view.serviceByName("shop_db");
   if (db)
     shop.store.put(
       ...updateServiceChanges(db, { spec: started(db.spec), updateStatus: null }, moment),
     );
-  t.same(shop.pass(5).started, ["db:1", "migrate:bad"]);
+  t.strictSame(shop.pass(5).started, ["db:1", "migrate:bad"]);
 });
 
 t.test("a server waits for two minutes for a database that does not come back", async t => {
@@ -426,9 +426,9 @@ t.test("a server waits for two minutes for a database that does not come back", 
   await shop.release(2);
   await shop.undo();
   shop.fill().missing.add("db:1");
-  t.same(shop.install().pass(10).runs(), []);
+  t.strictSame(shop.install().pass(10).runs(), []);
   shop.clock.advance(120_000);
-  t.same(shop.pass(2).runs(), ["web web:1"]);
+  t.strictSame(shop.pass(2).runs(), ["web web:1"]);
 });
 
 t.test("a node of 0.4 gets no part of a restore", async t => {
@@ -437,7 +437,7 @@ t.test("a node of 0.4 gets no part of a restore", async t => {
   const id = homesOf(shop.store.view, "shop_db")[0]?.nodeId ?? "";
   setVersion(shop.store, "0.4.0", id);
   t.match(await refused(shop.undo()), /node \S+ runs an older/);
-  t.same(shop.parts, []);
+  t.strictSame(shop.parts, []);
 });
 
 t.test("after a failed backup, a release waits for the upload of the next one", async t => {
@@ -453,7 +453,7 @@ t.test("after a failed backup, a release waits for the upload of the next one", 
   t.match(await refused(shop.release(2, moment)), /has changed since its backup/);
   set({ failure: null });
   await shop.release(2, moment);
-  t.same(shop.runs(), V2);
+  t.strictSame(shop.runs(), V2);
 });
 
 t.test("plans say whether a job runs, and name only releases that stay", async t => {
@@ -486,7 +486,7 @@ t.test("refusals change nothing", async t => {
   shop.snapshots.set("shop_db", uploaded);
   shop.person = { ...CI, rights: [{ role: "deploy", project: "blog" }] };
   t.match(await refused(shop.undo()), /^40[34]/);
-  t.same(shop.parts, []);
+  t.strictSame(shop.parts, []);
   shop.person = CI;
   t.match(await shop.undo(), { returnsTo: 1 });
 });
@@ -556,7 +556,7 @@ t.test("a missing image is found while the services run", async t => {
     t.match(await refused(shop.undo()), `lacks the image ${image}`);
     shop.missing.clear();
   }
-  t.same([shop.parts, shop.runs()], [[], V2]);
+  t.strictSame([shop.parts, shop.runs()], [[], V2]);
 });
 
 t.test("a scheduled run delays the stop by two minutes, or until the user's consent", async t => {
@@ -568,19 +568,19 @@ t.test("a scheduled run delays the stop by two minutes, or until the user's cons
     await shop.call("cron.run", { ref: "shop_report" });
     await shop.pass(5).undo();
     t.match(shop.fill().pass(100).progress, { phase: "waiting", text: /--interrupt-jobs/ });
-    t.same(restoreProblems(shop.store.view), []);
+    t.strictSame(restoreProblems(shop.store.view), []);
     await shop.call("stack.consent", { name: "shop", mixedData: false, interruptJobs: consents });
-    t.same(shop.pass(consents ? 5 : 30).runs(), ["report report:1"]);
+    t.strictSame(shop.pass(consents ? 5 : 30).runs(), ["report report:1"]);
     const tasks = shop.store.view.tasksOfService(
       shop.store.view.serviceByName("shop_report")?.id ?? "",
     );
-    t.same(
+    t.strictSame(
       tasks.map(task => task.desiredState),
       ["remove"],
     );
     shop.busy.clear();
     t.match(restoreProblems(shop.store.view), exactly([{ text: /shop is stopped/ }]));
-    t.same(shop.install().pass(20).runs(), V1);
+    t.strictSame(shop.install().pass(20).runs(), V1);
   }
 });
 
@@ -665,8 +665,8 @@ t.test("the history keeps a week of releases, whatever fails or is scaled", asyn
       kept.includes(n),
     );
   };
-  t.same(keptAfter(6), [2, 3, lastGood - 1, lastGood, lastGood + 1]);
-  t.same(keptAfter(8), [lastGood - 1, lastGood]);
+  t.strictSame(keptAfter(6), [2, 3, lastGood - 1, lastGood, lastGood + 1]);
+  t.strictSame(keptAfter(8), [lastGood - 1, lastGood]);
 });
 
 t.test("failed releases do not push out the undo to which they return", async t => {
@@ -705,7 +705,7 @@ t.test("after the restore of one volume, the next deployment runs the jobs again
     isPlan: false,
   });
   t.match(shop.warnings.join(), /may lack the work of migrate/);
-  t.same((await shop.up(version(2), { isPlan: true })).changes, ["migrate: restart"]);
+  t.strictSame((await shop.up(version(2), { isPlan: true })).changes, ["migrate: restart"]);
 });
 
 function updateFromOutside(shop: Shop) {
@@ -727,7 +727,7 @@ t.test("an undo asks if another client has changed the code since the last relea
     /Choose one.*keeps all data.*rollback\n.*--data 2 --at .*--data 1 --at /s,
   );
   await shop.undo({ to: 2, atMs });
-  t.same(shop.fill().install().pass(40).runs(), V2);
+  t.strictSame(shop.fill().install().pass(40).runs(), V2);
 });
 
 t.test("an undo also asks if another client has repaired a failed release", async t => {
@@ -753,7 +753,7 @@ for (const image of ["seed:slow", "seed:bad"]) {
       shop.pass(40).busy.clear();
       await shop.pass(5).undo();
       shop.started.length = 0;
-      t.same(shop.fill().install().pass(40).runs(), V1);
+      t.strictSame(shop.fill().install().pass(40).runs(), V1);
       t.notOk(shop.started.includes("step:1"));
       t.match((await shop.history()).at(-1), /rollback, deployed/);
     },
@@ -773,8 +773,8 @@ t.test(
         .unordered()
         .flatMap(task => (task.isGraceOver ? task.serviceName : []));
     shop.fill().pass(10);
-    t.same(cut(), []);
+    t.strictSame(cut(), []);
     shop.pass(20);
-    t.same(cut(), ["shop_api"]);
+    t.strictSame(cut(), ["shop_api"]);
   },
 );

@@ -50,7 +50,7 @@ t.test("a renamed service starts after the old one has ended, also in a rollback
   const cluster = await deployed({ db: writer("db:1") });
   cluster.busy.add("db:1").add("db:2");
   await cluster.up({ postgres: writer("db:2") }, { Remove: ["shop_db"] });
-  t.same(cluster.pass(10).runs(), ["db db:1"]);
+  t.strictSame(cluster.pass(10).runs(), ["db db:1"]);
   const { view } = cluster.store;
   t.match(
     view.tasksOfService(view.serviceByName("shop_postgres")?.id ?? ""),
@@ -59,13 +59,13 @@ t.test("a renamed service starts after the old one has ended, also in a rollback
     ]),
   );
   cluster.changeLeader();
-  t.same(cluster.pass(2).runs(), ["db db:1"]);
+  t.strictSame(cluster.pass(2).runs(), ["db db:1"]);
   cluster.busy.delete("db:1");
-  t.same(cluster.pass(10).runs(), ["postgres db:2"]);
+  t.strictSame(cluster.pass(10).runs(), ["postgres db:2"]);
   await cluster.rollBack();
-  t.same(cluster.pass(10).runs(), ["postgres db:2"]);
+  t.strictSame(cluster.pass(10).runs(), ["postgres db:2"]);
   cluster.busy.clear();
-  t.same(cluster.pass(10).runs(), ["db db:1"]);
+  t.strictSame(cluster.pass(10).runs(), ["db db:1"]);
 });
 
 t.test("a rollback brings back code, and neither external secrets nor tokens", async t => {
@@ -84,18 +84,22 @@ t.test("a rollback brings back code, and neither external secrets nor tokens", a
   cluster.pass(15);
   const fresh = await rotate("fresh");
   await cluster.pass(15).rollBack();
-  t.same(present(), ["a.test/web:1", fresh, "second"]);
+  t.strictSame(present(), ["a.test/web:1", fresh, "second"]);
 
   cluster.busy.add("a.test/web:bad");
   await up("a.test/web:bad", "third");
   const newest = await rotate("newest");
   cluster.busy.clear();
   await cluster.pass(15).rollBack(1);
-  t.same(present(), ["a.test/web:1", newest, "third"]);
+  t.strictSame(present(), ["a.test/web:1", newest, "third"]);
   await up("a.test/web:bad", "fourth");
-  t.same(present(), ["a.test/web:1", newest, "fourth"], "nor does an automatic one");
+  t.strictSame(present(), ["a.test/web:1", newest, "fourth"], "nor does an automatic one");
   await up("b.test/web:bad", "other");
-  t.same(present(), ["a.test/web:1", newest, "third"], "no registry gets the token of another");
+  t.strictSame(
+    present(),
+    ["a.test/web:1", newest, "third"],
+    "no registry gets the token of another",
+  );
 });
 
 t.test("the rollback of one service keeps the newest token too", async t => {
@@ -108,7 +112,7 @@ t.test("the rollback of one service keeps the newest token too", async t => {
   const { id: ref = "", version = 0, spec = {} } = web() ?? {};
   const rest = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "previous" };
   await cluster.call("service.update", { ref, version, spec, ...rest });
-  t.same([readService(web()?.spec).image, authOf(web()?.spec ?? NO_SPEC)], ["web:1", "2"]);
+  t.strictSame([readService(web()?.spec).image, authOf(web()?.spec ?? NO_SPEC)], ["web:1", "2"]);
 });
 
 t.test("a rollback stops a task only when it has the image, and never runs two", async t => {
@@ -126,40 +130,44 @@ t.test("a rollback stops a task only when it has the image, and never runs two",
   const seen = new Set<string>();
   const look = (): void => void seen.add(cluster.runs().join());
   cluster.pass(40, look);
-  t.same([...seen], ["db db:2,web web:2"]);
+  t.strictSame([...seen], ["db db:2,web web:2"]);
   t.equal(cluster.store.view.serviceByName("shop_db")?.updateStatus?.state, "rollback_paused");
   cluster.missing.clear();
   cluster.busy.add("db:2").add("web:2");
   cluster.pass(70, look);
-  t.same([...seen], ["db db:2,web web:2"], "the old tasks take long to stop");
+  t.strictSame([...seen], ["db db:2,web web:2"], "the old tasks take long to stop");
   cluster.busy.clear();
-  t.same(cluster.pass(5).runs(), ["db db:1", "web web:1"]);
+  t.strictSame(cluster.pass(5).runs(), ["db db:1", "web web:1"]);
 });
 
 t.test("a volume passes between services that stay, and back", async t => {
   const cluster = await deployed({ a: writer("a:1"), b: { image: "b:1" } });
   cluster.busy.add("a:1").add("b:2");
   await cluster.up({ a: { image: "a:2" }, b: writer("b:2") });
-  t.same(cluster.pass(10).runs(), ["a a:1"]);
+  t.strictSame(cluster.pass(10).runs(), ["a a:1"]);
   cluster.busy.delete("a:1");
-  t.same(cluster.pass(10).runs(), ["a a:2", "b b:2"]);
+  t.strictSame(cluster.pass(10).runs(), ["a a:2", "b b:2"]);
   await cluster.rollBack();
-  t.same(cluster.pass(10).runs(), ["b b:2"], "the earlier run of a does not count as sharing");
+  t.strictSame(
+    cluster.pass(10).runs(),
+    ["b b:2"],
+    "the earlier run of a does not count as sharing",
+  );
   cluster.busy.clear();
-  t.same(cluster.pass(10).runs(), ["a a:1", "b b:1"]);
+  t.strictSame(cluster.pass(10).runs(), ["a a:1", "b b:1"]);
 });
 
 t.test("two services exchange their volumes", async t => {
   const cluster = await deployed({ a: writer("a:1", "shop_x"), b: writer("b:1", "shop_y") });
   await cluster.up({ a: writer("a:2", "shop_y"), b: writer("b:2", "shop_x") });
-  t.same(cluster.pass(10).runs(), ["a a:2", "b b:2"]);
+  t.strictSame(cluster.pass(10).runs(), ["a a:2", "b b:2"]);
 });
 
 t.test("a service that has shared the volume does not wait", async t => {
   const cluster = await deployed({ web: writer("web:1"), worker: writer("worker:1") });
   cluster.busy.add("worker:1");
   await cluster.up({ web: writer("web:2") }, { Remove: ["shop_worker"] });
-  t.same(cluster.pass(10).runs(), ["web web:2", "worker worker:1"]);
+  t.strictSame(cluster.pass(10).runs(), ["web web:2", "worker worker:1"]);
 });
 
 t.test("a handover in which each would wait for the other is refused", async t => {
@@ -185,7 +193,7 @@ t.test("a handover is refused if the wait leads through other services", async t
   );
   const advised = shop(2, "shop_b", "shop_a");
   await cluster.up({ ...advised, web: { ...advised["web"], after: "" } });
-  t.same(cluster.pass(30).runs(), ["db db:2", "web web:2", "worker worker:2"]);
+  t.strictSame(cluster.pass(30).runs(), ["db db:2", "web web:2", "worker worker:2"]);
 });
 
 t.test("a handover is refused if an earlier deployment has left the giver waiting", async t => {
@@ -193,7 +201,7 @@ t.test("a handover is refused if an earlier deployment has left the giver waitin
   cluster.busy.add("store:1");
   const app = { image: "app:2", after: "store" };
   await cluster.up({ app, store: { image: "store:2" } });
-  t.same(cluster.pass(5).runs(), ["app app:1", "store store:1"]);
+  t.strictSame(cluster.pass(5).runs(), ["app app:1", "store store:1"]);
   t.match(await refused(cluster.up({ app, store: writer("store:2") })), /each would wait/);
 });
 
@@ -208,7 +216,7 @@ t.test("a completed job can give its volume to its dependency", async t => {
   const job = { isJob: true, after: "db" } as const;
   const cluster = await deployed({ db: { image: "db:1" }, job: { ...job, ...writer("job:1") } });
   await cluster.up({ db: writer("db:2"), job: { ...job, image: "job:2" } });
-  t.same(cluster.pass(20).runs(), ["db db:2"]);
+  t.strictSame(cluster.pass(20).runs(), ["db db:2"]);
 });
 
 /** Deploys `next` with a migration that does not end, and crashes the old tasks of these images once. */
@@ -233,7 +241,7 @@ t.test("a former writer that crashes is not restarted beside the next one", asyn
   cluster.pass(20, () => seen.add(cluster.runs().join()));
   t.strictSame([...seen], ["job job:2", "job job:2,old old:1"]);
   cluster.busy.clear();
-  t.same(cluster.pass(20).runs(), ["next next:1", "old old:2"]);
+  t.strictSame(cluster.pass(20).runs(), ["next next:1", "old old:2"]);
 });
 
 t.test("a service that has shared the volume does not wait for one that cannot start", async t => {
@@ -248,7 +256,7 @@ t.test("a service that has shared the volume does not wait for one that cannot s
   cluster.missing.add("web:1");
   cluster.busy.add("job:2");
   await cluster.pass(400).up({ job: job("job:2"), web, worker: writer("worker:2") });
-  t.same(cluster.pass(20).runs(), ["job job:2", "worker worker:2"]);
+  t.strictSame(cluster.pass(20).runs(), ["job job:2", "worker worker:2"]);
 });
 
 t.test("a service waits although it has shared the volume before its last release", async t => {
@@ -256,7 +264,7 @@ t.test("a service waits although it has shared the volume before its last releas
   await cluster.up({ a: writer("a:1"), b: { image: "b:2" } });
   cluster.pass(20).busy.add("a:1");
   await cluster.up({ a: { image: "a:3" }, b: writer("b:3") });
-  t.same(cluster.pass(10).runs(), ["a a:1"]);
+  t.strictSame(cluster.pass(10).runs(), ["a a:1"]);
 });
 
 t.test("a former writer counts before it has a node", async t => {
@@ -269,9 +277,9 @@ t.test("a former writer counts before it has a node", async t => {
   const next = { ...writer("next:1"), node: "n1" };
   await cluster.up({ job: job("job:2"), old: { image: "old:2", node: "n1", after }, next });
   cluster.pass(5).setNode("n1", "ready", "active");
-  t.same(cluster.pass(10).runs(), ["job job:2", "old old:1"]);
+  t.strictSame(cluster.pass(10).runs(), ["job job:2", "old old:1"]);
   cluster.busy.clear();
-  t.same(cluster.pass(20).runs(), ["next next:1", "old old:2"]);
+  t.strictSame(cluster.pass(20).runs(), ["next next:1", "old old:2"]);
 });
 
 t.test("a handover that is under way cannot get the dependency later", async t => {
@@ -306,7 +314,7 @@ t.test("no deployment or rollback interrupts a job, unless it is told to", async
   t.match(await cluster.up(shop(2)), { release: 0 });
   t.equal(cluster.store.view.index, index, "nothing was written");
   const status = await cluster.call("stack.status", { name: "shop", release: 0, withSpecs: false });
-  t.same(status.runningJobs, ["shop_migrate"]);
+  t.strictSame(status.runningJobs, ["shop_migrate"]);
   const args = { name: "shop", id: cluster.newId(), to: 1, isPlan: false, interruptsJobs: true };
   t.match(await cluster.call("stack.rollback", args), { release: 3 });
 });
@@ -328,7 +336,11 @@ t.test("a service that is left out does not bring back the old files of a volume
   const seed = withFiles("1", "seed", { isJob: true });
   await cluster.up({}, { Services: [withFiles("1", "web"), withFiles("1", "worker"), seed] });
   await cluster.pass(10).up({}, { Services: [withFiles("2", "web")] });
-  t.same(["web", "worker", "seed"].map(versionOf), ["2", "2", "1"], "a job does not run again");
+  t.strictSame(
+    ["web", "worker", "seed"].map(versionOf),
+    ["2", "2", "1"],
+    "a job does not run again",
+  );
   await cluster.pass(10).up({}, { Services: [asOneOff(withFiles("3", "web-run"), false)] });
   t.equal(versionOf("web"), "2", "a one-off task has its own files");
 });
@@ -362,7 +374,10 @@ t.test("a name that a project's key writes never means an object of others", asy
 t.test("builds and files belong to their project, also if it has no key", async t => {
   const digest = `@sha384:${"a".repeat(96)}`;
   for (const tag of ["swarmd-build", `swarmd-files${digest}`, "swarmd-build.swarmd-aaaaaaaaaaaa"]) {
-    t.same([mayUseImage(CI, `blog_web:${tag}`), mayUseImage(CI, `shop_web:${tag}`)], [false, true]);
+    t.strictSame(
+      [mayUseImage(CI, `blog_web:${tag}`), mayUseImage(CI, `shop_web:${tag}`)],
+      [false, true],
+    );
   }
   t.ok(mayUseImage(CI, `busybox:latest${digest}`));
 });
@@ -389,7 +404,7 @@ t.test("the plan notes data without a bucket, and a proxy that may miss the serv
     warnings,
     exactly([/no backup.*swarmd bucket set/, /network proxy reads Docker's socket/]),
   );
-  t.same((await cluster.up({ web: {} }, { isPlan: true })).warnings, []);
+  t.strictSame((await cluster.up({ web: {} }, { isPlan: true })).warnings, []);
 });
 
 t.test("a rollback that needs the place of a task is refused without its image", async t => {
@@ -410,10 +425,10 @@ t.test("a rollback that needs the place of a task is refused without its image",
   const { id: ref = "", version = 0, spec } = cluster.store.view.serviceByName("shop_web") ?? {};
   const rest = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "previous" };
   t.match(await refused(cluster.call("service.update", { ref, version, spec, ...rest })), refusal);
-  t.same(cluster.pass().runs(), Array(3).fill("web web:2"));
+  t.strictSame(cluster.pass().runs(), Array(3).fill("web web:2"));
   cluster.missing.clear();
   await cluster.rollBack();
-  t.same(cluster.pass().runs(), Array(3).fill("web web:1"));
+  t.strictSame(cluster.pass().runs(), Array(3).fill("web web:1"));
 });
 
 t.test("a job counts from its assignment on, and a drain lets it finish", async t => {
@@ -490,7 +505,7 @@ t.test("a retry that was planned during the commit of a deployment does not star
   const retry = await planOfRetry(cluster);
   await cluster.up({ migrate: { isJob: true, image: "app:2" } });
   await t.rejects(cluster.store.submit(retry, never), { code: "out_of_sequence" });
-  t.same(cluster.pass().started, ["app:bad", "app:2"]);
+  t.strictSame(cluster.pass().started, ["app:bad", "app:2"]);
 });
 
 t.test("a deployment guards each task of a global job that waits for its node", async t => {
@@ -535,7 +550,7 @@ for (const [how, end] of Object.entries(ENDS_OF_A_JOB)) {
       "it would get one",
     );
     await end(cluster);
-    t.same(scheduled(), []);
+    t.strictSame(scheduled(), []);
   });
 }
 
@@ -545,7 +560,7 @@ t.test("a broken release returns although an external secret has changed meanwhi
   await cluster.up({ web: { secret: "token" } });
   await cluster.pass(10).up({ web: { secret: "token", image: "app:bad" } });
   await rotateToken(cluster, "new");
-  t.same(cluster.pass(40).runs(), ["web app:1"]);
+  t.strictSame(cluster.pass(40).runs(), ["web app:1"]);
 });
 
 t.test("a release does not wait for the times of a clock that was ahead", async t => {
@@ -565,7 +580,7 @@ t.test("after a clock is set back, a deadline counts from the start of the watch
   const nowMs = cluster.clock.nowMs() - 3_600_000;
   const stateAfter = (watchedForMs?: () => number) =>
     releaseProgressOf(view, service, nowMs, watchedForMs).state;
-  t.same([stateAfter(() => 599_000), stateAfter(() => 600_000)], ["waiting", "failed"]);
+  t.strictSame([stateAfter(() => 599_000), stateAfter(() => 600_000)], ["waiting", "failed"]);
   t.equal(stateAfter(), "waiting", "without a watch, nobody knows how long it has waited");
 });
 

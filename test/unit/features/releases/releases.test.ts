@@ -46,11 +46,11 @@ t.test("an unchanged project changes nothing, and a changed one is a release", a
   t.match(await cluster.up(shop("2"), { isPlan: true }), { release: 2, changes: { length: 3 } });
   t.equal(cluster.store.view.index, index, "neither writes");
   await cluster.up(shop("1", "2"));
-  t.same(await cluster.pass().history(), [
+  t.strictSame(await cluster.pass().history(), [
     "1 compose up, deployed: db: new; migrate: new; web: new; worker: new",
     "2 compose up, deployed: web: image web:2",
   ]);
-  t.same(cluster.started.slice(4), ["web:2"]);
+  t.strictSame(cluster.started.slice(4), ["web:2"]);
 });
 
 t.test("a refused service leaves everything as it was", async t => {
@@ -76,7 +76,7 @@ t.test("whenever the leader changes, a failed release returns the whole stack", 
       release: 0,
       withSpecs: false,
     });
-    t.same(
+    t.strictSame(
       [cluster.runs(), cluster.started.filter(image => image.startsWith("migrate"))],
       [FIRST, ["migrate:1", "migrate:2"]],
     );
@@ -91,10 +91,10 @@ t.test(
   async t => {
     const cluster = await deployed();
     await cluster.up(shop("2", "2", "bad"));
-    t.same(cluster.pass().started.slice(4), ["migrate:bad"]);
+    t.strictSame(cluster.pass().started.slice(4), ["migrate:bad"]);
     t.match(await cluster.history(), exactly([/deployed/, /rolled back/]));
     await cluster.up(shop("2"));
-    t.same(cluster.pass().runs(), ["db db:1", "web web:2", "worker worker:2"]);
+    t.strictSame(cluster.pass().runs(), ["db db:1", "web web:2", "worker worker:2"]);
   },
 );
 
@@ -122,7 +122,7 @@ t.test("a first release that fails stays, and a deployment starts it again", asy
   };
   await cluster.up(project);
   t.match(await cluster.pass().history(), exactly([/1 compose up, failed/]));
-  t.same((await cluster.up(project)).changes, ["once: restart", "web: restart"]);
+  t.strictSame((await cluster.up(project)).changes, ["once: restart", "web: restart"]);
   await cluster.pass().up({ web: {} }, { Remove: ["shop_once"] });
   t.match((await cluster.pass(15).history()).at(-1), /^3 compose up, deployed/);
 });
@@ -141,7 +141,7 @@ t.test("a service that exits with 0 is done, and no rollback repeats it", async 
     await cluster.pass().history(),
     exactly([/deployed/, /deployed/, /3 rollback, deployed: web: image web:1$/]),
   );
-  t.same(
+  t.strictSame(
     cluster.started.filter(image => image.startsWith("step")),
     ["step:1", "step:2"],
   );
@@ -153,7 +153,7 @@ t.test("a worker that exits with 0 at once, again and again, is not deployed", a
   await cluster.pass().up({ worker: { image: "worker:1" } });
   await cluster.pass(15).up({ worker: { image: "worker:step" } });
   t.match(await cluster.pass(15).history(), exactly([/failed/, /deployed/, /rolled back/]));
-  t.same(cluster.runs(), ["worker worker:1"]);
+  t.strictSame(cluster.runs(), ["worker worker:1"]);
 });
 
 t.test("a program that runs at intervals works between its runs", async t => {
@@ -161,7 +161,7 @@ t.test("a program that runs at intervals works between its runs", async t => {
   for (const version of [1, 2]) {
     await cluster.up({ report: { image: `step:${version}`, restartDelayS: 3_600 } });
     cluster.pass(15).clock.advance(300_000);
-    t.same(serviceProblems(cluster.store.view, cluster.clock.nowMs()), []);
+    t.strictSame(serviceProblems(cluster.store.view, cluster.clock.nowMs()), []);
   }
   t.match(await cluster.history(), exactly([/deployed/, /deployed/]));
 });
@@ -194,7 +194,7 @@ t.test('restart "no" does not keep a service from leaving a drained host', async
   await cluster.up({ web: { restart: "none" } });
   const [task] = cluster.pass().running(serviceOf(cluster, "web").id);
   cluster.setNode(task?.nodeId ?? "", "ready", "drain");
-  t.same(cluster.pass().runs(), ["web app:1"]);
+  t.strictSame(cluster.pass().runs(), ["web app:1"]);
 });
 
 t.test("a plan warns of a secret that closes a site", async t => {
@@ -207,7 +207,7 @@ t.test("a plan warns of a secret that closes a site", async t => {
     await warnings("ann:$apr1$x$y"),
     exactly([/shop_web are closed, because line 1 .* has a hash/]),
   );
-  t.same(await warnings("ann:secret"), []);
+  t.strictSame(await warnings("ann:secret"), []);
 });
 
 t.test("a rollback restores removed services, and ports that were exchanged", async t => {
@@ -218,9 +218,9 @@ t.test("a rollback restores removed services, and ports that were exchanged", as
     ["a", "b"].map(name => serviceOf(cluster, name).endpoint.ports[0]?.PublishedPort);
   await cluster.up({ a: { port: 8001 }, b: { port: 8002 }, old: { image: "old:1" } });
   await cluster.pass().up({ a: { port: 8002 }, b: { port: 8001 } }, { Remove: ["shop_old"] });
-  t.same([cluster.pass().runs().length, ports()], [2, [8002, 8001]]);
+  t.strictSame([cluster.pass().runs().length, ports()], [2, [8002, 8001]]);
   await cluster.rollBack();
-  t.same([cluster.pass().runs().length, ports()], [3, [8001, 8002]]);
+  t.strictSame([cluster.pass().runs().length, ports()], [3, [8001, 8002]]);
   t.match(await refused(cluster.rollBack(9)), /^404 stack shop has no release 9/);
 });
 
@@ -232,11 +232,11 @@ t.test("a stack deploy that fails stays, and nothing returns to it", async t => 
   t.match(await cluster.pass().history(), exactly([/deployed/, /^2 stack deploy, failed: worker/]));
   t.match(problems(), exactly([{ level: "urgent" }]));
   await cluster.up(shop("1", "bad"));
-  t.same(cluster.pass().runs(), FIRST);
+  t.strictSame(cluster.pass().runs(), FIRST);
   t.match(problems(), exactly([{ level: "warning" }]));
   t.match(await cluster.up(shop("1")), { changes: { length: 0 } });
   cluster.pass();
-  t.same(problems(), []);
+  t.strictSame(problems(), []);
 });
 
 t.test("a service that follows its load is ready with the replicas that it has", async t => {
@@ -256,7 +256,7 @@ t.test("a service that follows its load is ready with the replicas that it has",
 t.test("the plan names a rule for a service that does not exist", async t => {
   const web = { labels: { "swarmd.apart": "web,db,dbb" } };
   const { warnings } = await new ProjectCluster().up({ web, db: {} }, { isPlan: true });
-  t.same(warnings, ["label swarmd.apart of shop_web: there is no service dbb"]);
+  t.strictSame(warnings, ["label swarmd.apart of shop_web: there is no service dbb"]);
 });
 
 t.test("changes of other clients are shown, and a failure returns to them", async t => {
@@ -264,7 +264,7 @@ t.test("changes of other clients are shown, and a failure returns to them", asyn
   await changeOutside(cluster, "worker", "worker:hotfix");
   t.equal((await cluster.pass().history())[1], "outside: worker: image worker:hotfix");
   await cluster.up(shop("2", "bad"));
-  t.same(cluster.pass().runs(), ["db db:1", "web web:1", "worker worker:hotfix"]);
+  t.strictSame(cluster.pass().runs(), ["db db:1", "web web:1", "worker worker:hotfix"]);
   t.match(await cluster.history(), exactly([/^1 /, /^2 outside, deployed/, /^3 .*rolled back/]));
 });
 
@@ -276,7 +276,7 @@ t.test("nothing returns to a change from outside that has not worked", async t =
     const cluster = await deployed();
     await changeOutside(cluster, "worker", "worker:bad");
     await cluster.pass(seconds).up(shop("1", "bad"));
-    t.same(cluster.pass().runs(), FIRST);
+    t.strictSame(cluster.pass().runs(), FIRST);
     t.match(await cluster.history(), exactly([/^1 /, `2 outside, ${state}`, /^3 .*rolled back/]));
   }
 });
@@ -293,7 +293,7 @@ t.test("a failed release leaves the changes from outside that it has not touched
     for (const { id } of cluster.store.view.tasksOfService(db.id))
       cluster.store.put({ op: "taskStatus", id, status });
     await cluster.pass(1).up({ web: { ...shop("1", "bad").web, after: "" } });
-    t.same(cluster.pass().runs(), ["db db:2", "web web:hotfix", "worker worker:1"]);
+    t.strictSame(cluster.pass().runs(), ["db db:2", "web web:hotfix", "worker worker:1"]);
     const unproven = state === "failed" ? ["outside: db: image db:2; web: image web:hotfix"] : [];
     t.match(
       await cluster.history(),
@@ -310,7 +310,7 @@ t.test("a release does not wait for the task of a global service on a paused nod
   cluster.pass(10).setNode("n1", "ready", "pause");
   await up("agent:2");
   t.match(await cluster.pass(20).history(), exactly([/deployed/, /deployed/]));
-  t.same(cluster.runs(), ["agent agent:1", "agent agent:2", "agent agent:2"]);
+  t.strictSame(cluster.runs(), ["agent agent:1", "agent agent:2", "agent agent:2"]);
 });
 
 t.test("a release neither fails for a service that others broke, nor adopts it", async t => {
@@ -326,11 +326,23 @@ t.test("a release neither fails for a service that others broke, nor adopts it",
       "outside: worker: image worker:bad",
     ]),
   );
-  t.same((await cluster.rollBack()).changes, ["web: image web:1"], "a rollback undoes the release");
-  t.same((await cluster.pass(15).rollBack()).changes, ["web: image web:2"], "and then itself");
+  t.strictSame(
+    (await cluster.rollBack()).changes,
+    ["web: image web:1"],
+    "a rollback undoes the release",
+  );
+  t.strictSame(
+    (await cluster.pass(15).rollBack()).changes,
+    ["web: image web:2"],
+    "and then itself",
+  );
   await changeOutside(cluster.pass(15), "web", "web:hotfix");
   await cluster.pass(15).rollBack();
-  t.same(cluster.pass(15).runs(), ["db db:1", "web web:2", "worker worker:1"], "or a later change");
+  t.strictSame(
+    cluster.pass(15).runs(),
+    ["db db:1", "web web:2", "worker worker:1"],
+    "or a later change",
+  );
 });
 
 t.test("a release whose service another client changes at once was not seen working", async t => {
@@ -354,18 +366,18 @@ t.test(
       await cluster.up({ web: { image: image(version) } });
       cluster.pass(15);
     }
-    t.same([...neededImages(cluster.store.view)].sort(), [3, 4, 5, 6, 7].map(image));
+    t.strictSame([...neededImages(cluster.store.view)].sort(), [3, 4, 5, 6, 7].map(image));
     for (let i = 0; i < 6; i += 1) {
       await cluster.up({ web: { image: "web:bad" } });
       cluster.pass(20);
     }
     const good = (await cluster.history()).filter(line => line.includes("deployed"));
-    t.same(
+    t.strictSame(
       good.map(line => line.split(" ")[0]),
       ["4", "5", "6", "7"],
     );
     await cluster.call("service.remove", { ref: "shop_web" });
-    t.same(await cluster.pass(5).history(), []);
+    t.strictSame(await cluster.pass(5).history(), []);
   },
 );
 
@@ -389,7 +401,7 @@ t.test("a changed secret gets a new version, and the old one returns with a roll
   });
   t.match((await cluster.rollBack()).warnings?.join(), "secret shop_key gets its earlier content");
   t.equal(content(), "one");
-  t.same((await up("one")).changes, [], "the same content restarts nothing");
+  t.strictSame((await up("one")).changes, [], "the same content restarts nothing");
   const spec = { Name: "shop_key", Data: btoa("three") };
   await cluster.call("object.revise", { id: cluster.newId(), table: "secrets", spec, rolls: true });
   t.equal(content(), "three");
@@ -415,7 +427,7 @@ t.test("services with paths of a host stay on the host that has the data", async
   });
   await cluster.call("service.remove", { ref: "shop_db" });
   const { host, newPaths } = await up();
-  t.same([newPaths, cluster.paths.get(host)], [["/srv/db"], ["/srv/db"]]);
+  t.strictSame([newPaths, cluster.paths.get(host)], [["/srv/db"], ["/srv/db"]]);
 });
 
 t.test("a volume of docker compose is taken over, unless it is in use or exists twice", async t => {
@@ -436,7 +448,7 @@ t.test("a volume of docker compose is taken over, unless it is in use or exists 
     changes: exactly(["db: new"]),
   });
   cluster.strangers.clear();
-  t.same((await up()).volumes, { shop_db: third });
+  t.strictSame((await up()).volumes, { shop_db: third });
   t.match(cluster.pass().running(serviceOf(cluster, "db").id), exactly([{ nodeId: third }]));
 });
 
@@ -464,7 +476,7 @@ t.test("a one-off job waits for its client, is not a release, and is removed lat
   await cluster.up(job("waiting"));
   t.notMatch(cluster.pass().started.join(), /run:1/);
   await cluster.up(job("started"));
-  t.same([cluster.pass().started.slice(4), (await cluster.history()).length], [["run:1"], 1]);
+  t.strictSame([cluster.pass().started.slice(4), (await cluster.history()).length], [["run:1"], 1]);
   cluster.clock.advance(3_600_000);
   t.equal(cluster.pass(5).store.view.serviceByName("shop_run"), undefined);
 });
@@ -479,7 +491,7 @@ t.test("a deployment starts a server that was stopped, but no long step again", 
     cluster.store.put({ op: "taskStatus", id, status });
   }
   await cluster.pass(1).up(services);
-  t.same(cluster.pass(15).runs(), ["db app:1"]);
+  t.strictSame(cluster.pass(15).runs(), ["db app:1"]);
   t.match(await cluster.history(), exactly([/deployed/, /deployed/]));
 });
 
@@ -501,7 +513,7 @@ t.test("the history has who deployed which commit", async t => {
   cluster.person = { name: "ci", rights: [{ role: "admin", project: "" }] };
   await deploy("web:3", "Ann", "");
   const { releases } = await cluster.call("stack.history", { name: "shop" });
-  t.same(
+  t.strictSame(
     releases.map(({ by, commit }) => [by, commit]),
     [
       ["Ann (admin)", "aaaaaaa"],

@@ -22,8 +22,8 @@ import { DB, Scene } from "../../../support/standby-scene.ts";
 t.test("volumes that services share have one standby, and their tasks know them", async t => {
   const scene = new Scene();
   t.match(scene.row, { homeId: "n1", names: exactly(["data", "files"]) });
-  t.same(missingStandbys(scene.store.view), []);
-  t.same(scene.wanted("web")[0]?.standbyVolumes, ["data", "files"]);
+  t.strictSame(missingStandbys(scene.store.view), []);
+  t.strictSame(scene.wanted("web")[0]?.standbyVolumes, ["data", "files"]);
   t.equal(
     scene
       .deploy("other", { data: "keep", volumes: ["own"] })
@@ -44,7 +44,7 @@ t.test("a standby follows its services", async t => {
     change(scene);
     return purposeOf(scene.rest().store.view, scene.row);
   };
-  t.same(
+  t.strictSame(
     purposeAfter(one => one.deploy("web", { volumes: ["files", "more"], data: "keep" })),
     { state: "wanted", names: ["data", "files", "more"] },
   );
@@ -98,7 +98,7 @@ t.test("a failover takes all volumes and services, and then rests for an hour", 
       ["files", 1],
     ]),
   );
-  t.same([scene.where("db"), scene.where("web")], ["n2", "n2"]);
+  t.strictSame([scene.where("db"), scene.where("web")], ["n2", "n2"]);
   t.match(scene.row, { homeId: "n2", isArmed: false, copy: null, nodeIds: exactly(["n1"]) });
   t.match(
     scene.problems,

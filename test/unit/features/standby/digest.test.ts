@@ -27,7 +27,7 @@ t.test("the digest of a folder changes with each name, size, mode and content", 
   const original = await digestOf(await tree(join(top, "original")), signal);
   const copy = await tree(join(top, "copy"), ODD_NAMES.toReversed());
   await utimes(join(copy, "sub"), 1, 1);
-  t.same(await digestOf(copy, signal), original);
+  t.strictSame(await digestOf(copy, signal), original);
   const changes: Record<string, [string[], (dir: string) => Promise<unknown>]> = {
     content: [["contents"], dir => writeFile(join(dir, "file"), "two")],
     size: [["entries", "contents"], dir => writeFile(join(dir, "file"), "")],
@@ -43,7 +43,7 @@ t.test("the digest of a folder changes with each name, size, mode and content", 
     await change(dir);
     const digest = await digestOf(dir, signal);
     const keys = (["entries", "contents"] as const).filter(key => digest[key] !== original[key]);
-    t.same(keys, differing, name);
+    t.strictSame(keys, differing, name);
   }
   await t.rejects(digestOf(join(top, "missing"), signal));
   // The directory's own clean-up knows only names in UTF-8.
@@ -68,9 +68,9 @@ t.test("a round is kept and read for as long as a leader asks", async t => {
     drive(clock, digests.answer({ kind: "round-digest", standbyId: "s", round }, signal));
   await t.rejects(ask("gone"), /the round has gone/);
   t.match([await ask("a"), await ask("a")], [{ state: "running" }, { state: "running" }]);
-  t.same([digests.roundBeingRead("s"), signals.length], ["a", 1]);
+  t.strictSame([digests.roundBeingRead("s"), signals.length], ["a", 1]);
   clock.advance(120_000);
-  t.same([digests.roundBeingRead("s"), signals[0]?.aborted], [undefined, true]);
+  t.strictSame([digests.roundBeingRead("s"), signals[0]?.aborted], [undefined, true]);
   done.resolve({ entries: "e", contents: "c" });
   t.match(await ask("b"), { state: "done", contents: "c" });
   t.equal(digests.roundBeingRead("s"), undefined);

@@ -38,7 +38,7 @@ t.test("a round is verified only if it builds on a verified one, on the same dis
   const next = { nodeId: "n2", round: "next", parent: "r", epochs: ["e", "e"] };
   t.equal(chainOf(copy, next), copy?.chain);
   for (const change of [{ parent: "" }, { parent: "x" }, { nodeId: "n3" }, { epochs: ["e", "f"] }])
-    t.same(Object.keys(chainOf(copy, { ...next, ...change })), ["id", "epochs"]);
+    t.strictSame(Object.keys(chainOf(copy, { ...next, ...change })), ["id", "epochs"]);
 });
 
 t.test("a copy that 0.4 has made is not trusted, nor is a round that builds on it", async t => {
@@ -71,11 +71,11 @@ t.test("a copy is compared when it is new, and then once a week", async t => {
   scene.clock.advance(6 * MS_PER_DAY);
   t.notOk(isDue());
   scene.clock.advance(MS_PER_DAY);
-  t.same([isDue(), scene.blocker], [true, null], "it stays armed meanwhile");
+  t.strictSame([isDue(), scene.blocker], [true, null], "it stays armed meanwhile");
   scene.patch({ copy: copy && { ...copy, chain: { id: "new", epochs: "" } } });
-  t.same([isDue(), scene.blocker], [true, "its copy has not been verified yet"]);
-  t.same(afterComparison(scene.row, "first", { failure: null, differs: false }, 1), {});
-  t.same([compared(scene).blocker, isDue()], [null, false]);
+  t.strictSame([isDue(), scene.blocker], [true, "its copy has not been verified yet"]);
+  t.strictSame(afterComparison(scene.row, "first", { failure: null, differs: false }, 1), {});
+  t.strictSame([compared(scene).blocker, isDue()], [null, false]);
 });
 
 t.test("a difference disarms, and is a warning until an hour after its discovery", async t => {
@@ -115,7 +115,7 @@ t.test("it has lapsed if it was not armed for most of 15 minutes", async t => {
     for (const minute of minutes) lapses.add(minute === "-");
     return lapses.hasLapsed;
   };
-  t.same([after("-------"), after("--------")], [false, true]);
+  t.strictSame([after("-------"), after("--------")], [false, true]);
   t.ok(after("-+-+-+-+-+-+-+-"), "also if it is armed now and then");
   t.notOk(after("--------+"), "it ends soon after a fix");
   t.ok(after("-", true), "a new leader goes on");

@@ -66,7 +66,7 @@ t.test("a shutdown closes the gate for good, and waits for a round from after th
   t.match([refusal, ticket.isLast], [/shuts down/, true]);
   for (const action of ["open", "limit", "renew"] as const)
     t.equal((await ask({ action, ticket })).refusal, "");
-  t.same([await unsaved, kernel.untilMs], [[], old.atMs]);
+  t.strictSame([await unsaved, kernel.untilMs], [[], old.atMs]);
   t.ok(await ask.gates.openForGood());
   t.match(await ask(), { isLimited: true, mustOpen: false }, "the standby stays armed");
 });
@@ -74,7 +74,7 @@ t.test("a shutdown closes the gate for good, and waits for a round from after th
 t.test("no round is a last one while a container without a gate has the volume", async t => {
   const ask = aHost().startDaemon("first");
   await ask();
-  t.same(await ask.gates.shutDown(), ["db"]);
+  t.strictSame(await ask.gates.shutDown(), ["db"]);
   t.notOk((await ask()).ticket.isLast);
 });
 

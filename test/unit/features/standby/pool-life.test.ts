@@ -82,7 +82,7 @@ t.test("without the label, copies go on until the pool's free space lets the dat
   scene.deploy("db", { ...DB, data: "keep" }).rest();
   await step();
   await step();
-  t.same(moves(), []);
+  t.strictSame(moves(), []);
   t.not(scene.row.copy?.round, "r");
   t.match(
     problems(),
@@ -91,7 +91,7 @@ t.test("without the label, copies go on until the pool's free space lets the dat
   report("n1", { roomBytes: GIB });
   await step();
   t.match(moves(), exactly([{ kind: "unpool" }]));
-  t.same(problems(), []);
+  t.strictSame(problems(), []);
 });
 
 t.test("volumes leave if only services without the label have used some for long", async t => {
@@ -102,7 +102,7 @@ t.test("volumes leave if only services without the label have used some for long
   await pass(9);
   await step();
   await step();
-  t.same(moves(), []);
+  t.strictSame(moves(), []);
   await pass(2);
   await step();
   await step();
@@ -114,9 +114,9 @@ t.test("a volume without a standby leaves the pool, and stops no task elsewhere"
   const { view } = scene.store;
   scene.deploy("other", { volumes: ["old"], host: "==n1" }).rest();
   report("n2", { roomBytes: GIB, volumes: ["data", "old"] });
-  t.same(leftoversOf(view), [{ nodeId: "n2", name: "old" }]);
+  t.strictSame(leftoversOf(view), [{ nodeId: "n2", name: "old" }]);
   await sweep();
-  t.same(moves(), []);
+  t.strictSame(moves(), []);
   await pass(5);
   await sweep();
   const [move] = moves();
@@ -124,7 +124,7 @@ t.test("a volume without a standby leaves the pool, and stops no task elsewhere"
   const setPhase = (phase: "stopping" | "failed") =>
     scene.store.put({ op: "patch", table: "moves", id: move?.id ?? "", fields: { phase } });
   setPhase("stopping");
-  t.same(
+  t.strictSame(
     view.tasksOfNode("n1").flatMap(task => interruptingMove(view, task) ?? []),
     [],
   );
@@ -140,10 +140,10 @@ t.test("a full home gives up the snapshot that its absent standby would need", a
   report("n1", { shortage: "low" });
   await pass(3);
   await tidy();
-  t.same(jobs, []);
+  t.strictSame(jobs, []);
   report("n1", { shortage: "full" });
   await tidy();
-  t.same(jobs, ["n1 drop-rounds"]);
+  t.strictSame(jobs, ["n1 drop-rounds"]);
 });
 
 t.test("a pool that lacks room is a problem that says what fills it", async t => {
@@ -153,7 +153,7 @@ t.test("a pool that lacks room is a problem that says what fills it", async t =>
     { name: "data", isCopy: false, bytes: GIB },
   ];
   report("n1", { largest });
-  t.same(problems(), []);
+  t.strictSame(problems(), []);
   report("n1", { largest, shortage: "full" });
   report("n2", { largest, stopped: ["s"] });
   report("n3", { stopped: ["s"] });

@@ -41,6 +41,6 @@ t.test("work of the daemon ends the rest at once", async t => {
 
 t.test("only a pool with more than the smallest reserve is looked at less often", async t => {
   const pauses = [0, 1, 4, 16].map(gib => safeForMs(gib * GIB, true));
-  t.same(pauses, [SIZE_CHECK_MS, SIZE_CHECK_MS, 400, 1_000]);
+  t.strictSame(pauses, [SIZE_CHECK_MS, SIZE_CHECK_MS, 400, 1_000]);
   t.equal(safeForMs(GIB / 4, false), 1_000, "and one that has only copies");
 });

@@ -42,7 +42,7 @@ const freeGib = (space: Partial<PoolSpace>, demand: Partial<PoolDemand> = {}): n
   Math.round((10 * freeOf(settled({ ...NEW, ...space }, { ...LIVE, ...demand }))) / GIB) / 10;
 
 t.test("the reserve follows the disk's free space", async t => {
-  t.same(
+  t.strictSame(
     [1, 10, 60, 2_000].map(gib => freeGib({ diskFree: gib * GIB })),
     [0.7, 1.1, 4, 16.3],
   );
@@ -60,7 +60,7 @@ t.test("little room for metadata ends a compaction only if the pool can grow", a
 t.test("gaps in the chunks of data are not room for metadata", async t => {
   const space = { ...NEW, size: 20 * GIB, unallocated: MIB, dataGaps: 10 * GIB };
   t.ok(growthOf(space, LIVE) >= 256 * MIB);
-  t.same(sparseChunks(space, LIVE), { data: true, metadata: false });
+  t.strictSame(sparseChunks(space, LIVE), { data: true, metadata: false });
   t.equal(sparseChunks({ ...space, dataGaps: 4 * GIB }, LIVE).data, false, "they are the reserve");
 });
 

@@ -46,19 +46,19 @@ async function shrinking(kernel: string) {
 
 t.test("a pool shrinks after a minute, and stops that if writes need the space", async t => {
   const { sizer, space, calls, early } = await shrinking("6.1.0-18-amd64");
-  t.same(early, []);
+  t.strictSame(early, []);
   await sizer.sending(() => sizer.check(signal));
-  t.same(calls, ["shrink"]);
+  t.strictSame(calls, ["shrink"]);
   space.unallocated = GIB;
   await sizer.check(signal);
-  t.same(calls, ["shrink", "interrupted", "grow"]);
+  t.strictSame(calls, ["shrink", "interrupted", "grow"]);
 });
 
 t.test("on an old kernel, no data is moved during a round", async t => {
   const { sizer, calls } = await shrinking("5.15.0-91-generic");
   await sizer.sending(async () => {
     await sizer.check(signal);
-    t.same(calls, ["shrink", "interrupted"]);
+    t.strictSame(calls, ["shrink", "interrupted"]);
   });
   while (calls.length === 2) await sizer.check(signal);
   t.equal(calls[2], "shrink");
@@ -118,7 +118,7 @@ t.test(
     await checkFor(10);
     const first = compactions;
     await checkFor(20);
-    t.same(
+    t.strictSame(
       [first > 0, compactions],
       [true, first],
       "gaps that stay are not compacted again at once",

@@ -9,7 +9,7 @@ t.test("a tree goes, whatever its names, and no link is followed", async t => {
   const tree = join(dir, "-a $(b)");
   execFileSync("ln", ["-s", "../kept", join(tree, "link")]);
   await removeTree(tree);
-  t.same([existsSync(tree), existsSync(join(dir, "kept/file"))], [false, true]);
+  t.strictSame([existsSync(tree), existsSync(join(dir, "kept/file"))], [false, true]);
   await t.resolves(removeTree(tree), "it may be missing");
   await t.rejects(removeTree(`${dir}/kept/.`), /refusing to remove/);
 });

@@ -153,7 +153,7 @@ t.test(
     );
     home.lack = "";
     await step();
-    t.same(jobs.slice(0, 3), ["n2 promote", "n2 discard", "n1 send-round"]);
+    t.strictSame(jobs.slice(0, 3), ["n2 promote", "n2 discard", "n1 send-round"]);
     t.equal(kept(), 2);
   },
 );
@@ -182,7 +182,7 @@ t.test("the copy goes with the last volume that a user removes", async t => {
     scene.store.put(...withoutStandby(scene.store.view, name), removal);
   }
   await step();
-  t.same(
+  t.strictSame(
     [jobs, kept(), scene.store.view.table("standbys").size],
     [["n2 drop-rounds", "n1 drop-rounds"], 0, 0],
   );
@@ -195,10 +195,10 @@ t.test("the standby stays if its label is missing only while a stack is removed"
   await step();
   scene.remove("dump").rest();
   await step();
-  t.same([moves(), scene.row.copy?.nodeId], [[], "n2"]);
+  t.strictSame([moves(), scene.row.copy?.nodeId], [[], "n2"]);
   scene.deploy("dump").rest();
   await step();
-  t.same(moves(), []);
+  t.strictSame(moves(), []);
   await step();
   t.match(moves(), exactly([{ kind: "unpool" }]));
 });
@@ -209,7 +209,7 @@ t.test("the volumes stay in the pool if the label returns while they are measure
   await step();
   home.onMeasure = () => scene.deploy("db", DB).rest();
   await step();
-  t.same(scene.store.view.table("moves").unordered(), []);
+  t.strictSame(scene.store.view.table("moves").unordered(), []);
 });
 
 t.test("the copy follows a host that joins again, if that has snapshots", async t => {
@@ -243,7 +243,7 @@ t.test("only changes that btrfs refuses are followed by a whole copy", async t =
   }
   errors.clear();
   await step();
-  t.same(parents, ["r", "r", ""]);
+  t.strictSame(parents, ["r", "r", ""]);
 });
 
 t.test(
@@ -291,11 +291,15 @@ t.test("a copy that differs is replaced by a whole one, at most once an hour", a
     return step();
   };
   await roundAfterDifference();
-  t.same(jobs.slice(0, 2), ["n1 send-round", "n2 drop-rounds"], "the old one goes afterwards");
+  t.strictSame(
+    jobs.slice(0, 2),
+    ["n1 send-round", "n2 drop-rounds"],
+    "the old one goes afterwards",
+  );
   await roundAfterDifference();
   scene.clock.advance(3_600_000);
   await roundAfterDifference();
-  t.same(parents.map(Boolean), [false, true, false]);
+  t.strictSame(parents.map(Boolean), [false, true, false]);
 });
 
 t.test("after an outage of the managers, a person decides about a home that is lost", async t => {
@@ -333,7 +337,7 @@ t.test("writes that failovers have left stay named, whatever happens next", asyn
     table: "nodes",
     row: { ...aNode({ id: "n4" }), description: description ?? null },
   });
-  t.same(
+  t.strictSame(
     possibleRejoins(scene.store.view)
       .map(({ volume, node }) => `${volume.id} ${node.id}`)
       .sort(),
@@ -348,7 +352,11 @@ t.test("writes that failovers have left stay named, whatever happens next", asyn
   const records = scene.store.view.table("volumes").unordered();
   const volumes = [...records.filter(one => one.nodeId === "n1").map(one => one.name), "other"];
   scene.describe("n1", { pool: { volumes } as never });
-  t.same(leftoversOf(scene.store.view), [{ nodeId: "n1", name: "other" }], "they stay in the pool");
+  t.strictSame(
+    leftoversOf(scene.store.view),
+    [{ nodeId: "n1", name: "other" }],
+    "they stay in the pool",
+  );
   scene.remove("web").rest().remove("db").rest();
   scene.store.put(
     { op: "delete", table: "standbys", id: "s" },
@@ -363,7 +371,7 @@ t.test("a copy that was kept before is not replaced when it is kept again", asyn
   scene.move(["data", "files"], "n1", "n3").down("n1");
   home.elsewhere = ["data"];
   await step();
-  t.same(promoted, ["files"]);
+  t.strictSame(promoted, ["files"]);
 });
 
 for (const [what, own, others] of [
@@ -375,11 +383,11 @@ for (const [what, own, others] of [
     Object.assign(home, { rounds: [own], standby: { rounds: [others] } });
     for (let i = 0; i < 2; i += 1)
       await t.rejects(step(), /gone back in time.*volume use n1\/data/);
-    t.same(jobs, []);
+    t.strictSame(jobs, []);
     t.match(scene.problems, /^urgent: .*swarmd volume use --force n2\/data$/);
     scene.store.put(...standbysAfter(scene.store.view, { kind: "use", names: ["data"] } as never));
     await step();
-    t.same(
+    t.strictSame(
       jobs.slice(0, 3),
       ["n2 promote", "n2 discard", "n1 send-round"],
       "the user's choice keeps both",
@@ -414,7 +422,7 @@ t.test("the promotion waits for a host that is on, and as long as the label says
     secondsWith(false, "5m"),
     secondsWith(false, "never"),
   ];
-  t.same(await Promise.all(all), [35, 90, 90, 35, 300, "swarmd.failover is never"]);
+  t.strictSame(await Promise.all(all), [35, 90, 90, 35, 300, "swarmd.failover is never"]);
 });
 
 t.test("a standby's host keeps its copy while it reboots", async t => {
@@ -431,10 +439,10 @@ t.test("services take no writes on an older home until the user has chosen", asy
   const states = () => ["db", "web"].map(name => scene.rest().wanted(name)[0]?.status.state);
   Object.assign(home, { rounds: ["old"], standby: { rounds: ["r"] } });
   await t.rejects(step(), /gone back in time/);
-  t.same(states(), ["pending", "pending"]);
+  t.strictSame(states(), ["pending", "pending"]);
   t.match(scene.wanted("db")[0]?.status.err, "has newer data than its home");
   scene.move(["data", "files"], "", "n1");
-  t.same(states(), ["running", "running"]);
+  t.strictSame(states(), ["running", "running"]);
 });
 
 t.test("an older home is also recognized while the standby's host is down", async t => {
@@ -442,7 +450,7 @@ t.test("an older home is also recognized while the standby's host is down", asyn
   scene.down("n2");
   home.rounds = ["old"];
   await t.rejects(step(), /gone back in time/);
-  t.same(jobs, []);
+  t.strictSame(jobs, []);
 });
 
 t.test(
@@ -491,7 +499,7 @@ t.test("a standby whose own disk has gone back gets a whole copy", async t => {
   await step();
   Object.assign(home, { rounds: [scene.row.copy?.round], standby: { rounds: ["r"] } });
   await step();
-  t.same(parents, ["r", ""]);
+  t.strictSame(parents, ["r", ""]);
 });
 
 t.test("a former standby keeps its copy if it has rounds of a state that is lost", async t => {
@@ -505,8 +513,8 @@ t.test("a former standby keeps its copy if it has rounds of a state that is lost
     await drive(scene.clock, upkeep.tidy(new AbortController().signal));
     return { jobs, problems: scene.problems };
   };
-  t.same((await jobsAfterReturn("7_known")).jobs, ["n2 drop-rounds"]);
-  t.same(
+  t.strictSame((await jobsAfterReturn("7_known")).jobs, ["n2 drop-rounds"]);
+  t.strictSame(
     (await jobsAfterReturn("7_known", "removed")).jobs,
     ["n2 drop-rounds"],
     "it has joined again",
@@ -523,10 +531,10 @@ t.test("a first copy does not replace the rounds of a state that is lost", async
   scene.patch({ copy: null, nodeIds: [], isArmed: false });
   home.standby = { rounds: ["900_later"] };
   await t.rejects(step(), /has a copy that may be newer/);
-  t.same(jobs, []);
+  t.strictSame(jobs, []);
   await drive(scene.clock, upkeep.tidy(new AbortController().signal));
   await step();
-  t.same([kept(), scene.row.copy?.nodeId], [2, "n2"]);
+  t.strictSame([kept(), scene.row.copy?.nodeId], [2, "n2"]);
 });
 
 t.test("a copy without progress says why, and another node is tried", async t => {

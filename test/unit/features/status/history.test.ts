@@ -52,7 +52,7 @@ t.test("steps and pages lose no request, and keep the worst minute", async t => 
     Array.from({ length: 100 }, (_, i) => site([i, 0, 5, minute === 77 ? 400 : 9], `s${i}`)),
   );
   const all = await host.series(600 * MS_PER_MINUTE);
-  t.same(
+  t.strictSame(
     all.map(({ figures }) => [...new Set(figures["requests"])]),
     Array.from({ length: 100 }, (_, i) => [2 * i]),
   );
@@ -72,7 +72,7 @@ t.test("a damaged line costs at most half an hour", async t => {
 t.test("a disk that takes nothing leaves the metrics", async t => {
   const host = new HistoryHost(join(t.testdir({ file: "" }), "file"));
   await host.pass(3, () => [site([10, 0, 500, 900])]);
-  t.same(minuteFamilies(host.history.last)[0]?.samples, [
+  t.strictSame(minuteFamilies(host.history.last)[0]?.samples, [
     { labels: { site: "shop.test" }, value: 0.5 },
   ]);
 });
@@ -88,7 +88,7 @@ t.test("a slow period is one incident for all hosts, with what else was unusual"
   });
   const records = (await host.incidents()).flatMap(one => [one, one, { ...one, by: "n2" }]);
   const views = incidentViews(records, host.clock.nowMs(), () => "");
-  t.same(
+  t.strictSame(
     episodesOf(views).map(one => [
       one.text,
       (one.atMs - HISTORY_START_MS) / MS_PER_MINUTE,
@@ -136,7 +136,7 @@ t.test("incidents of one subject that begin together are one entry", async t => 
     at(28, "task", "shop_worker", "worker fails"),
     at(40, "pause", "shop_db", "long backup"),
   ]);
-  t.same(
+  t.strictSame(
     episodes.map(one => [one, ...one.further].map(({ text }) => text).join()),
     [
       "update,crash,loop",
@@ -240,7 +240,7 @@ t.test("failovers, long pauses and removals are incidents", async t => {
     { table: "services", before: { id: "w", spec: { Name: "web" } }, after: null },
   ])
     noteEvent(journal, event as never, view, 9_000);
-  t.same(
+  t.strictSame(
     journal.take(9_000).map(({ text }) => text),
     [
       "db failed over from n1 to n2",
@@ -276,7 +276,7 @@ t.test("a problem that returns or becomes another one has its own time", async t
     if (text) journal.see({ ...seen, kind: "problem" }, { sinceMs: nowMs, untilMs: nowMs }, 5_000);
     return journal.take(nowMs);
   });
-  t.same(
+  t.strictSame(
     incidentViews(records, 60_000, () => "").map(one => [
       one.atMs,
       one.untilMs,
@@ -298,7 +298,7 @@ t.test("a site without a ready task is down, unless that is intended", async t =
     siteOutages([{ ...down, ...more } as never], store.view).map(one => one.text);
   const row = aTask({ id: "old", serviceId: "s", status: aStatus("starting") });
   store.put({ op: "create", table: "tasks", row });
-  t.same(texts({}), [], "its first start");
+  t.strictSame(texts({}), [], "its first start");
   store.put(
     { op: "taskStatus", id: "old", status: aStatus("shutdown") },
     {
@@ -307,10 +307,10 @@ t.test("a site without a ready task is down, unless that is intended", async t =
       row: { ...row, id: "new", clientWait: { ports: [80], untilMs: 1 } },
     },
   );
-  t.same(texts({}), [], "its visitors wait");
+  t.strictSame(texts({}), [], "its visitors wait");
   store.put({ op: "taskStatus", id: "new", status: aStatus("failed") });
-  t.same(texts({}), ["shop.test is down"]);
-  t.same(
+  t.strictSame(texts({}), ["shop.test is down"]);
+  t.strictSame(
     [{ running: 1 }, { wanted: 0 }, { isInMaintenance: true }, { redirect: "a" }].flatMap(texts),
     [],
   );

@@ -37,7 +37,7 @@ function request(
 }
 
 t.test("an error cannot become markup, a mention or a line of its own", async t => {
-  t.same(JSON.parse(request("slack", MARKUP).body), {
+  t.strictSame(JSON.parse(request("slack", MARKUP).body), {
     text:
       "swarmd on m1\n\nProblem: web keeps failing\n" +
       "&lt;!channel&gt; @\u200beveryone ``` [a](http://b) *x* &amp; Problem: app@sha256\n" +
@@ -49,9 +49,9 @@ t.test("an error cannot become markup, a mention or a line of its own", async t 
   const discord = request("discord", MARKUP);
   const { content, ...settings } = JSON.parse(discord.body) as { readonly content: string };
   t.match(content, /^```\n[^`]+\n```$/);
-  t.same(settings, { allowed_mentions: { parse: [] }, flags: 4 });
+  t.strictSame(settings, { allowed_mentions: { parse: [] }, flags: 4 });
   t.equal(discord.url, "http://hook/x?a=1&wait=true");
-  t.same(request("ntfy", MARKUP).headers, request("ntfy", "").headers);
+  t.strictSame(request("ntfy", MARKUP).headers, request("ntfy", "").headers);
 });
 
 t.test("messages keep the limits of their services", async t => {
@@ -83,10 +83,10 @@ t.test("a request to a real server", async t => {
     deliver(sent(status), { call: callWebhook, clock: realClock }, new AbortController().signal);
   t.equal(await send(204), null);
   const { body } = sent(204);
-  t.same(seen, [
+  t.strictSame(seen, [
     { authorization: `Basic ${btoa(":tk")}`, length: `${Buffer.byteLength(body)}`, body },
   ]);
-  t.same(await send(429), { message: "HTTP status 429", retryAfterMs: 2_500 });
+  t.strictSame(await send(429), { message: "HTTP status 429", retryAfterMs: 2_500 });
   t.match(await send(302), { message: "HTTP status 302" }, "a redirect is not followed");
   await once(server.close(), "close");
   t.match(await send(204), { message: /^connect ECONNREFUSED [\d.:]+$/ });

@@ -135,9 +135,9 @@ t.test("a leader that is cut off sends nothing", async t => {
   const world = await started(t);
   world.isCutOff = true;
   world.setHost("w1", "down");
-  t.same(await world.pass(60), []);
+  t.strictSame(await world.pass(60), []);
   world.isCutOff = false;
-  t.same(await world.pass(60), ["ops +Host w1 is down"]);
+  t.strictSame(await world.pass(60), ["ops +Host w1 is down"]);
 });
 
 t.test("each problem is reported once, whenever the leader changes", async t => {
@@ -158,7 +158,7 @@ t.test("each problem is reported once, whenever the leader changes", async t => 
         await world.changeLeader();
       }
       heard.push(...(await world.pass(400)));
-      t.same(
+      t.strictSame(
         heard,
         [`ops ${isBack ? "-" : "+"}Host ${host} is down`],
         `seed ${seed}, step ${step}`,
@@ -170,9 +170,9 @@ t.test("each problem is reported once, whenever the leader changes", async t => 
 t.test("a short problem is not sent, and one that comes and goes is sent once", async t => {
   const world = await started(t);
   world.setHost("w1", "down");
-  t.same(await world.pass(12), []);
+  t.strictSame(await world.pass(12), []);
   world.setHost("w1", "ready");
-  t.same(await world.pass(4_000), []);
+  t.strictSame(await world.pass(4_000), []);
   const heard: string[] = [];
   for (let round = 0; round < 20; round += 1) {
     world.setHost("w1", "down");
@@ -180,8 +180,8 @@ t.test("a short problem is not sent, and one that comes and goes is sent once", 
     world.setHost("w1", "ready");
     heard.push(...(await world.pass(round === 0 ? 15 : 40)));
   }
-  t.same(heard, ["ops +Host w1 is down"]);
-  t.same(await world.pass(1_800), ["ops -Host w1 is down"]);
+  t.strictSame(heard, ["ops +Host w1 is down"]);
+  t.strictSame(await world.pass(1_800), ["ops -Host w1 is down"]);
 });
 
 const FULL = "The disk of w1 is almost full";
@@ -189,15 +189,15 @@ const FULL = "The disk of w1 is almost full";
 t.test("a problem of a host that dies ends only when the host is back without it", async t => {
   const world = await started(t);
   world.setDisk("w1", 90);
-  t.same(await world.pass(60), [`ops +${FULL}`]);
+  t.strictSame(await world.pass(60), [`ops +${FULL}`]);
   world.setHost("w1", "down");
-  t.same(await world.pass(120), ["ops +Host w1 is down"]);
+  t.strictSame(await world.pass(120), ["ops +Host w1 is down"]);
   await world.changeLeader();
-  t.same(await world.pass(120), []);
+  t.strictSame(await world.pass(120), []);
   world.setHost("w1", "ready");
-  t.same(await world.pass(120), ["ops -Host w1 is down"]);
+  t.strictSame(await world.pass(120), ["ops -Host w1 is down"]);
   world.setDisk("w1", 50);
-  t.same(await world.pass(120), [`ops -${FULL}`]);
+  t.strictSame(await world.pass(120), [`ops -${FULL}`]);
 });
 
 t.test("a problem is sent again each time that it gets worse for a while", async t => {
@@ -206,14 +206,18 @@ t.test("a problem is sent again each time that it gets worse for a while", async
     world.setDisk("w1", usedPercent);
     return world.pass(seconds);
   };
-  t.same(await heardAt(86), [`ops +${FULL}`]);
-  t.same([...(await heardAt(99, 15)), ...(await heardAt(90))], [], "not for a moment");
-  t.same(await heardAt(99), [`ops +${FULL}`]);
+  t.strictSame(await heardAt(86), [`ops +${FULL}`]);
+  t.strictSame([...(await heardAt(99, 15)), ...(await heardAt(90))], [], "not for a moment");
+  t.strictSame(await heardAt(99), [`ops +${FULL}`]);
   await world.changeLeader();
-  t.same([...(await heardAt(90, 15)), ...(await heardAt(99))], [], "nor after a moment of relief");
-  t.same(await heardAt(90), []);
-  t.same(await heardAt(99), [`ops +${FULL}`]);
-  t.same(await heardAt(50), [`ops -${FULL}`]);
+  t.strictSame(
+    [...(await heardAt(90, 15)), ...(await heardAt(99))],
+    [],
+    "nor after a moment of relief",
+  );
+  t.strictSame(await heardAt(90), []);
+  t.strictSame(await heardAt(99), [`ops +${FULL}`]);
+  t.strictSame(await heardAt(50), [`ops -${FULL}`]);
 });
 
 t.test("a problem that was sent at its worst is not repeated", async t => {
@@ -223,7 +227,7 @@ t.test("a problem that was sent at its worst is not repeated", async t => {
   });
   world.setDisk("w1", 99);
   await world.changeLeader();
-  t.same(await world.pass(300), []);
+  t.strictSame(await world.pass(300), []);
 });
 
 t.test(
@@ -249,7 +253,7 @@ t.test(
     const spec = { Role: "worker", Availability: "drain" } as const;
     world.store.put({ op: "patch", table: "nodes", id: "w2", fields: { spec } });
     world.setHost("w1", "down");
-    t.same(await world.pass(600), ["ops +Host w1 is down", "shop +shop_db has 0 of 1 task"]);
+    t.strictSame(await world.pass(600), ["ops +Host w1 is down", "shop +shop_db has 0 of 1 task"]);
   },
 );
 
@@ -262,7 +266,7 @@ t.test("a receiver that hangs or refuses delays no other, and gets the changes l
   });
   world.answers.set("limits", async () => ({ status: 429, retryAfter: "900" }));
   world.setHost("w1", "down");
-  t.same(await world.pass(30), ["ops +Host w1 is down"]);
+  t.strictSame(await world.pass(30), ["ops +Host w1 is down"]);
   await world.pass(60);
   const { submits } = world.store;
   await world.pass(700);
@@ -273,7 +277,7 @@ t.test("a receiver that hangs or refuses delays no other, and gets the changes l
   const receivers = world.store.view.table("receivers");
   t.equal(receivers.get("limits")?.failure?.message, "HTTP status 429");
   world.answers.clear();
-  t.same([...(await world.pass(700))].sort(), [
+  t.strictSame([...(await world.pass(700))].sort(), [
     "hangs +Host w1 is down",
     "limits +Host w1 is down +Notifications do not reach hangs",
     "limits -Notifications do not reach hangs",
@@ -287,18 +291,18 @@ t.test("a message is not repeated while its record cannot be written", async t =
   const world = await started(t);
   world.store.failWith = new SwarmError("resource_exhausted", "the log is busy");
   world.setHost("w1", "down");
-  t.same(await world.pass(120), ["ops +Host w1 is down"]);
+  t.strictSame(await world.pass(120), ["ops +Host w1 is down"]);
   world.store.failWith = null;
-  t.same(await world.pass(20), []);
+  t.strictSame(await world.pass(20), []);
   await world.changeLeader();
-  t.same(await world.pass(120), []);
+  t.strictSame(await world.pass(120), []);
 });
 
 t.test("heartbeats come each minute, and write nothing", async t => {
   const world = await started(t);
   world.addReceiver("alive", { url: "", heartbeatUrl: "http://beat" });
   await world.pass(595);
-  t.same(world.calls, Array(10).fill("beat"));
+  t.strictSame(world.calls, Array(10).fill("beat"));
   t.equal(world.store.submits, 0);
 });
 
@@ -316,11 +320,11 @@ t.test("one of the remaining managers reports the loss of the quorum, and its en
   const stop = new AbortController();
   t.teardown(() => stop.abort());
   for (const id of ["m2", "m3"]) void watchQuorum(world.deps(id), stop.signal);
-  t.same(await world.pass(60), []);
+  t.strictSame(await world.pass(60), []);
   world.awayManagers = ["m1"];
-  t.same(await world.pass(600), ["ops +There is no leader"]);
+  t.strictSame(await world.pass(600), ["ops +There is no leader"]);
   world.awayManagers = [];
-  t.same(await world.pass(600), ["ops -There is no leader"]);
+  t.strictSame(await world.pass(600), ["ops -There is no leader"]);
 });
 
 t.test("the clone of a manager does not report that it has no leader", async t => {
@@ -331,9 +335,9 @@ t.test("the clone of a manager does not report that it has no leader", async t =
   let isClone = true;
   void watchQuorum({ ...world.deps("m2"), isClone: () => isClone }, stop.signal);
   world.awayManagers = ["m1"];
-  t.same(await world.pass(600), []);
+  t.strictSame(await world.pass(600), []);
   isClone = false;
-  t.same(await world.pass(600), ["ops +There is no leader"]);
+  t.strictSame(await world.pass(600), ["ops +There is no leader"]);
 });
 
 /** m2 has reported that it is cut off, while m1 leads. */
@@ -347,7 +351,7 @@ async function withLonelyManager(t: Test) {
   t.teardown(() => life.abort());
   const leader = { nodeId: "m1", leader: false, voter: true, reachable: false };
   void watchQuorum({ ...world.deps("m2"), control, managers: () => [leader] }, life.signal);
-  t.same(await world.pass(65), ["ops +There is no leader"]);
+  t.strictSame(await world.pass(65), ["ops +There is no leader"]);
   const connect = (isSo: boolean) => Object.assign(leader, { leader: isSo, reachable: isSo });
   return { world, life, connect };
 }
@@ -357,17 +361,17 @@ t.test("the leader sends the end for a manager that has come back, and is lost t
   connect(true);
   await world.pass(2);
   life.abort();
-  t.same(await world.pass(25), [], "the problem may come back");
-  t.same(await world.pass(600), ["ops -There is no leader"]);
+  t.strictSame(await world.pass(25), [], "the problem may come back");
+  t.strictSame(await world.pass(600), ["ops -There is no leader"]);
 });
 
 t.test("a manager that loses the leader again repeats nothing", async t => {
   const { world, connect } = await withLonelyManager(t);
   for (const isConnected of [true, false, true]) {
     connect(isConnected);
-    t.same(await world.pass(11), []);
+    t.strictSame(await world.pass(11), []);
   }
-  t.same(await world.pass(600), ["ops -There is no leader"]);
+  t.strictSame(await world.pass(600), ["ops -There is no leader"]);
 });
 
 t.test("what a manager records during a message of the leader is not overwritten", async t => {
@@ -378,7 +382,7 @@ t.test("what a manager records during a message of the leader is not overwritten
     return OK;
   });
   world.setHost("w1", "down");
-  t.same(await world.pass(600), ["ops +Host w1 is down", "ops -There is no leader"]);
+  t.strictSame(await world.pass(600), ["ops +Host w1 is down", "ops -There is no leader"]);
 });
 
 t.test("a manager reports its full disk, and the one that follows it the end", async t => {
@@ -389,7 +393,9 @@ t.test("a manager reports its full disk, and the one that follows it the end", a
     const stop = new AbortController();
     const own = { nodeId: "m1", leader: true, voter: true, reachable: true, isReadOnly };
     void watchQuorum({ ...world.deps("m1"), managers: () => [own] }, stop.signal, lines);
-    t.same(await world.pass(600), [`ops ${isReadOnly ? "+" : "-"}The disk of manager m1 is full`]);
+    t.strictSame(await world.pass(600), [
+      `ops ${isReadOnly ? "+" : "-"}The disk of manager m1 is full`,
+    ]);
     stop.abort();
   }
 });
@@ -401,7 +407,7 @@ t.test("a manager forgets a receiver that was removed", async t => {
   t.teardown(() => stop.abort());
   void watchQuorum(world.deps("m1"), stop.signal, lines);
   await world.pass(60);
-  t.same([...lines.keys()], ["ops"]);
+  t.strictSame([...lines.keys()], ["ops"]);
   await world.store.submit([{ op: "delete", table: "receivers", id: "ops" }], stop.signal);
   await world.pass(60);
   t.equal(lines.size, 0);
@@ -430,7 +436,7 @@ t.test("users add, test, list and remove receivers, and never see a URL again", 
   await t.rejects(add({}), { code: "already_exists" });
   const test = () => drive(clock, rig.client.call("receiver.test", { name: "ops" }, signal));
   t.equal((await test()).failure, null);
-  t.same(world.heard, ["ops"]);
+  t.strictSame(world.heard, ["ops"]);
   world.answers.set("ops", async () => ({ status: 404, retryAfter: "" }));
   t.equal((await test()).failure?.message, "HTTP status 404");
   const listed = await rig.client.call("receiver.list", {}, signal);

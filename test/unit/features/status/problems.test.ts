@@ -132,30 +132,36 @@ function managers(away: readonly string[] = [], ids = MANAGERS): ProblemFacts["m
 t.test(
   "a service that lacks tasks is a note at first, and a problem after two minutes",
   async t => {
-    t.same(new Cluster().add().after(60).lines(), []);
-    t.same(new Cluster().add({ status: aStatus("preparing") }).lines(), [], "a start is normal");
+    t.strictSame(new Cluster().add().after(60).lines(), []);
+    t.strictSame(
+      new Cluster().add({ status: aStatus("preparing") }).lines(),
+      [],
+      "a start is normal",
+    );
     const waiting = new Cluster().add({
       nodeId: "",
       status: aStatus("pending", { err: "no room" }),
     });
-    t.same(waiting.after(1.9).lines(), ["note: web has 0 of 1 task: no room"]);
-    t.same(waiting.after(0.1).lines(), ["urgent: web has 0 of 1 task: no room"]);
+    t.strictSame(waiting.after(1.9).lines(), ["note: web has 0 of 1 task: no room"]);
+    t.strictSame(waiting.after(0.1).lines(), ["urgent: web has 0 of 1 task: no room"]);
     const unready = aStatus("running", { health: "notReady", err: "answered 503" });
     t.match(
       new Cluster().add({ status: unready }).after(2).lines(),
       exactly([/^urgent: .*answered 503$/]),
     );
-    t.same(new Cluster().addFailed().after(20).lines(), [
+    t.strictSame(new Cluster().addFailed().after(20).lines(), [
       "urgent: web has 0 of 1 task: exit code 3",
     ]);
   },
 );
 
 t.test("a crash loop", async t => {
-  t.same(new Cluster().addFailed().add().lines(), ["note: 1 task of web failed: exit code 3"]);
+  t.strictSame(new Cluster().addFailed().add().lines(), [
+    "note: 1 task of web failed: exit code 3",
+  ]);
   const looping = (): Cluster => new Cluster().addFailed().addFailed().addFailed();
-  t.same(looping().add().lines(), ["urgent: web keeps failing: exit code 3"]);
-  t.same(looping().add().after(10).lines(), [], "it ends when the task stays up");
+  t.strictSame(looping().add().lines(), ["urgent: web keeps failing: exit code 3"]);
+  t.strictSame(looping().add().after(10).lines(), [], "it ends when the task stays up");
   const denied = { status: aStatus("rejected", { err: "pull access denied" }) };
   const rejected = new Cluster().addFailed(denied).addFailed(denied).addFailed(denied);
   const pulling = { status: aStatus("preparing"), runningSinceMs: 0 };
@@ -174,7 +180,7 @@ t.test("a crash loop", async t => {
   const spread = new Cluster().addFailed().addFailed({ slot: 2 }).addFailed({ slot: 3 }).add();
   t.match(spread.lines(), exactly([/^note/]), "three replicas that fail once are none");
   const spec = aSpec("web", { Labels: { "swarmd.run": "started" } });
-  t.same(
+  t.strictSame(
     new Cluster({ spec }).addFailed().after(5).lines(),
     [],
     "a one-off job is never a problem",
@@ -192,7 +198,7 @@ t.test("the advice of rejected tasks ends when a later one starts", async t => {
     return cluster.add({ status: aStatus(state), runningSinceMs, fastFailures: 3 }).lines();
   };
   t.match(next("preparing"), exactly([/keeps failing/]));
-  t.same([...next("starting"), ...next("running")], []);
+  t.strictSame([...next("starting"), ...next("running")], []);
 });
 
 t.test("a program that exits with 0 as soon as it starts is a crash loop too", async t => {
@@ -206,11 +212,11 @@ t.test("a program that exits with 0 as soon as it starts is a crash loop too", a
     restarted(new Cluster(), 500),
     exactly([/^urgent: web keeps failing: it exits with code 0/]),
   );
-  t.same(restarted(new Cluster(), 60_000), [], "a worker that ends after some work is none");
+  t.strictSame(restarted(new Cluster(), 60_000), [], "a worker that ends after some work is none");
   const spec = aSpec("web");
   const TaskTemplate = { ...spec.TaskTemplate, RestartPolicy: { Delay: 60e9 } };
   const periodic = new Cluster({ spec: { ...spec, TaskTemplate } });
-  t.same(restarted(periodic, 500), [], "nor is a program that runs each minute");
+  t.strictSame(restarted(periodic, 500), [], "nor is a program that runs each minute");
 });
 
 t.test("a global service that has given up on a host is missing there", async t => {
@@ -220,11 +226,11 @@ t.test("a global service that has given up on a host is missing there", async t 
       nodeId: "m1",
     });
   const givenUp = (): Cluster => global().addFailed({ slot: 0 }).after(11);
-  t.same(givenUp().lines(), ["warning: web has 1 of 2 tasks: exit code 3"]);
+  t.strictSame(givenUp().lines(), ["warning: web has 1 of 2 tasks: exit code 3"]);
   const drained = { spec: { Role: "worker", Availability: "drain" } } as const;
-  t.same(givenUp().setNode("w1", drained).lines(), []);
-  t.same(givenUp().add({ slot: 0 }).lines(), []);
-  t.same(
+  t.strictSame(givenUp().setNode("w1", drained).lines(), []);
+  t.strictSame(givenUp().add({ slot: 0 }).lines(), []);
+  t.strictSame(
     global()
       .addFailed({ slot: 0, status: aStatus("complete") })
       .after(11)
@@ -242,14 +248,18 @@ t.test("a step that has completed and is not restarted is not missing", async t 
       .after(3)
       .lines();
   };
-  t.same(ended(5_000), []);
-  t.same(ended(3_600_000), []);
+  t.strictSame(ended(5_000), []);
+  t.strictSame(ended(3_600_000), []);
   t.match(
     ended(86_400_000),
     exactly([/^urgent: web has 0 of 1 task/]),
     "a worker that was stopped is",
   );
-  t.same(ended(3_600_000, { listening: [5432] }), [], "ports count only in a compose project");
+  t.strictSame(
+    ended(3_600_000, { listening: [5432] }),
+    [],
+    "ports count only in a compose project",
+  );
   t.match(
     ended(3_600_000, { listening: [5432] }, { "swarmd.compose": "true" }),
     exactly([/^urgent: web has 0 of 1 task/]),
@@ -324,7 +334,7 @@ t.test("a task that waits for the data of a removed node is urgent at once", asy
 
 t.test("managers", async t => {
   const cluster = new Cluster().add();
-  t.same(cluster.lines({ managers: managers(["m2"]) }), [
+  t.strictSame(cluster.lines({ managers: managers(["m2"]) }), [
     "urgent: Host m2 is unreachable: the cluster cannot lose another manager",
   ]);
   t.match(cluster.lines({ managers: managers(["m1", "m2"]) })[0], /no leader: .*managers: m1; m2/);
@@ -350,8 +360,8 @@ t.test("disks", async t => {
       .setNode("w1", { description: description && { ...description, disk } })
       .lines();
   };
-  t.same(linesWith(16 * GIB, 16), []);
-  t.same(linesWith(10 * GIB, 50), [
+  t.strictSame(linesWith(16 * GIB, 16), []);
+  t.strictSame(linesWith(10 * GIB, 50), [
     "warning: The disk of w1 is almost full: 90% used, 10 GiB free",
   ]);
   t.match(linesWith(50 * GIB, 0), exactly([/^urgent: .*100% of its inodes/]));
@@ -386,8 +396,8 @@ t.test("a run holds up its schedule from the first skipped time until it ends", 
       /^warning: A run of web holds up its schedule: it began at 00:01.* 00:02.* was skipped/,
     ]),
   );
-  t.same(linesOf(0), [], "an earlier run has caused that");
-  t.same(linesOf(120_000, 130_000), []);
+  t.strictSame(linesOf(0), [], "an earlier run has caused that");
+  t.strictSame(linesOf(120_000, 130_000), []);
 });
 
 t.test("updates, runs and data", async t => {
@@ -399,13 +409,13 @@ t.test("updates, runs and data", async t => {
     new Cluster({ updateStatus: { state, message, startedAtMs: 0, completedAtMs: 0, ...more } })
       .add()
       .lines();
-  t.same(linesOf("paused", "why"), ["urgent: The update of web is paused: why"]);
+  t.strictSame(linesOf("paused", "why"), ["urgent: The update of web is paused: why"]);
   const automatic = completedText("rollback", rolledBackText("a crash"));
   t.match(
     linesOf("rollback_completed", automatic, { isAutomatic: true }),
     exactly([/was rolled back: .*a crash$/]),
   );
-  t.same(
+  t.strictSame(
     linesOf("rollback_completed", completedText("rollback", "manually requested rollback")),
     [],
   );
@@ -422,14 +432,14 @@ t.test("updates, runs and data", async t => {
     const spec = aSpec("web", { Labels: { "swarmd.cron": "0 3 * * *" } });
     return new Cluster({ spec, schedule }).addFailed().after(60).lines();
   };
-  t.same(scheduled(true), ["warning: The last run of web failed: exit code 3"]);
-  t.same(scheduled(false, true), []);
+  t.strictSame(scheduled(true), ["warning: The last run of web failed: exit code 3"]);
+  t.strictSame(scheduled(false, true), []);
 
   const volumeNote = "volume data stays behind";
-  t.same(new Cluster().add({ volumeNote }).lines(), [
+  t.strictSame(new Cluster().add({ volumeNote }).lines(), [
     `urgent: web may run without its data: ${volumeNote}`,
   ]);
-  t.same(new Cluster().add({ volumeNote, desiredState: "shutdown" }).add().lines(), []);
+  t.strictSame(new Cluster().add({ volumeNote, desiredState: "shutdown" }).add().lines(), []);
 });
 
 t.test("a site whose only task has been starting for a minute is a problem", async t => {
@@ -443,7 +453,7 @@ t.test("a site whose only task has been starting for a minute is a problem", asy
 
 t.test("sites, certificates and keys", async t => {
   const cluster = new Cluster().add();
-  t.same(cluster.lines({ sites: [SITE] }), ["urgent: a.test has a problem: 5xx"]);
+  t.strictSame(cluster.lines({ sites: [SITE] }), ["urgent: a.test has a problem: 5xx"]);
   t.match(
     cluster.lines({ sites: [{ ...SITE, running: 0 }] }),
     exactly([/^note/]),
@@ -456,7 +466,7 @@ t.test("sites, certificates and keys", async t => {
     return { certificates: [{ nodeId, notBeforeMs: notAfterMs - days * MS_PER_DAY, notAfterMs }] };
   };
   t.match(cluster.lines(span(null, 3650, 20)), exactly([/root certificate .* 20 days left/]));
-  t.same(cluster.lines(span("w1", 90, 20)), [], "the node renews it by itself");
+  t.strictSame(cluster.lines(span("w1", 90, 20)), [], "the node renews it by itself");
   t.match(cluster.lines(span("w1", 90, 8)), exactly([/not renewed: w1/]));
 
   const addKey = (id: string): void => {
@@ -473,11 +483,11 @@ t.test("sites, certificates and keys", async t => {
     cluster.store.put({ op: "create", table: "access", row });
   };
   addKey("a");
-  t.same(cluster.after(355 * 24 * 60).lines(), [
+  t.strictSame(cluster.after(355 * 24 * 60).lines(), [
     "warning: The key of ci expires soon: 10 days left",
   ]);
   addKey("b");
-  t.same(cluster.lines(), []);
+  t.strictSame(cluster.lines(), []);
 });
 
 t.test("an Engine that does not answer is a problem of its host", async t => {
@@ -531,15 +541,15 @@ t.test("a receiver that fails is a problem", async t => {
     isTestRequested: false,
   } as const;
   cluster.store.put({ op: "create", table: "receivers", row });
-  t.same(cluster.lines(), ["warning: Notifications do not reach ops: status 404"]);
+  t.strictSame(cluster.lines(), ["warning: Notifications do not reach ops: status 404"]);
 });
 
 t.test("only the newest release of a stack counts", async t => {
   const cluster = new Cluster().add();
-  t.same(cluster.addRelease(1, "rolled back").lines(), [
+  t.strictSame(cluster.addRelease(1, "rolled back").lines(), [
     "warning: Release 1 of shop was rolled back: web: why",
   ]);
-  t.same(cluster.addRelease(2, "deployed").lines(), []);
+  t.strictSame(cluster.addRelease(2, "deployed").lines(), []);
 });
 
 t.test("backups", async t => {
@@ -547,10 +557,10 @@ t.test("backups", async t => {
     new Cluster().add().problems({ backups: [{ ...BACKUP, ...fields }] });
   t.match(problemsWith({}), exactly([{ kind: "backup", owner: "shop_db", detail: "late" }]));
   t.match(problemsWith({ isLost: true }), exactly([{ cause: "down" }]));
-  t.same(problemsWith({ problem: "" }), []);
+  t.strictSame(problemsWith({ problem: "" }), []);
   const paused = (pauseMs: number) =>
     problemsWith({ problem: "", pauseLimitMs: 5_000, last: { atMs: 0, bytes: 1, pauseMs } });
-  t.same(paused(2_500), []);
+  t.strictSame(paused(2_500), []);
   t.match(
     paused(2_600),
     exactly([{ level: "note", text: /paused it for 2.6 s/, detail: /fail at 5 s/ }]),
@@ -582,9 +592,9 @@ t.test("a dead host and its services name the restore of a volume that has a bac
   const last = { atMs: 0, bytes: 1, pauseMs: 0 };
   const offers = (backup: BackupView["last"]): readonly boolean[] =>
     problems(backup).map(({ detail }) => detail.endsWith(`permanently lost, run: ${restore}`));
-  t.same(offers(last), [false, true, false]);
-  t.same(offers(null), [false, false, false]);
-  t.same(
+  t.strictSame(offers(last), [false, true, false]);
+  t.strictSame(offers(null), [false, false, false]);
+  t.strictSame(
     commands(last),
     ["swarmd node ps m2", "swarmd node ps w1", "swarmd ps web"],
     "w1 may return",
@@ -594,7 +604,7 @@ t.test("a dead host and its services name the restore of a volume that has a bac
   cluster
     .add({ nodeId: "", status: aStatus("pending", { err: "waits for node w1" }), obstacle: "home" })
     .after(2);
-  t.same(commands(last), ["swarmd node ps m2", restore], "removed");
+  t.strictSame(commands(last), ["swarmd node ps m2", restore], "removed");
 });
 
 t.test(
@@ -652,9 +662,9 @@ t.test(
     const cluster = new Cluster().add();
     const open = (): readonly string[] =>
       [...keys, "disk/removed", "host/w1", "unknown-kind/w1"].filter(key => isOpen(cluster, key));
-    t.same(open(), []);
+    t.strictSame(open(), []);
     cluster.setNode("w1", { status: DOWN });
-    t.same(open(), keys);
+    t.strictSame(open(), keys);
     t.ok(isOpen(new Cluster().add({ status: aStatus("preparing") }), "tasks/s"));
     t.ok(isOpen(cluster, "disk/m2", { managers: managers(["m2"]) }));
 
@@ -664,13 +674,13 @@ t.test(
       startedAtMs: 0,
       completedAtMs: 0,
     } as const;
-    t.same(
+    t.strictSame(
       [isOpen(new Cluster({ updateStatus }), "update/s"), isOpen(cluster, "update/s")],
       [true, false],
     );
 
     const sites = [{ ...SITE, running: 0 }];
-    t.same(
+    t.strictSame(
       [isOpen(cluster, "site/a.test", { sites }), isOpen(cluster, "site/a.test")],
       [true, false],
     );
@@ -678,7 +688,7 @@ t.test(
     const after = (["deploying", "rolled back", "deployed"] as const).map(state =>
       isOpen(new Cluster().addRelease(2, state), "release/shop/1"),
     );
-    t.same(after, [true, true, false]);
+    t.strictSame(after, [true, true, false]);
     const fixed = new Cluster().addRelease(2, "deployed").addRelease(3, "deploying");
     t.notOk(isOpen(fixed, "release/shop/1"), "further deployments do not put off the end");
   },
@@ -690,7 +700,7 @@ t.test("a project sees its own problems, without the names of other services", a
   const all = cluster.setNode("m2", { status: DOWN }).after(2).problems();
   const person = { name: "ann", rights: [{ role: "view", project: "web" } as const] };
   t.equal(all.length, 3);
-  t.same(
+  t.strictSame(
     problemsFor(cluster.store.view, person, all).map(one => one.detail),
     ["(hidden) has the port"],
   );
@@ -736,7 +746,7 @@ t.test("a failure before the last run is not the reason of a shortage", async t 
     .addFailed()
     .add({ desiredState: "shutdown", status: aStatus("shutdown"), runningSinceMs: 1 })
     .add({ status: aStatus("preparing") });
-  t.same(
+  t.strictSame(
     cluster
       .after(11)
       .lines()

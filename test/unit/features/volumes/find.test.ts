@@ -58,7 +58,7 @@ t.test("a node says which volumes it has, and when their data was last changed",
     { engine },
     new AbortController().signal,
   );
-  t.same(answer.volumes, [
+  t.strictSame(answer.volumes, [
     { name: "used", changedAtMs: 300_000 },
     { name: "empty", changedAtMs: 0 },
     { name: "hidden", changedAtMs: 7_000 },
@@ -89,14 +89,18 @@ t.test("a mark lies beside the data of its volume, and is found with it", async 
   };
   await write([...names, "missing"], false, 7);
   await write(["b"], true, 1_800_000_000_000);
-  t.same(await found(), [
+  t.strictSame(await found(), [
     { isLeft: false, index: 7 },
     { isLeft: true, index: 1_800_000_000_000 },
     null,
     null,
   ]);
-  t.same(readdirSync(join(dir, "a/_data")), [], "an empty volume stays empty");
-  t.same(readdirSync(join(dir, "far")), ["_data"], "the folders of other drivers are not touched");
+  t.strictSame(readdirSync(join(dir, "a/_data")), [], "an empty volume stays empty");
+  t.strictSame(
+    readdirSync(join(dir, "far")),
+    ["_data"],
+    "the folders of other drivers are not touched",
+  );
   writeFileSync(join(dir, "a/swarmd-mark"), "ho");
   t.equal((await found())[0], null, "a damaged mark is none");
   mkdirSync(join(dir, "b/swarmd-mark.tmp"));

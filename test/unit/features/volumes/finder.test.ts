@@ -73,8 +73,8 @@ t.test("each node gets one question for all replicas of a new service", async t 
   sim.addService("s1", db(150));
   sim.plan();
   await found();
-  t.same(asked, ["n1 150", "n2 150", "n3 150"]);
-  t.same(
+  t.strictSame(asked, ["n1 150", "n2 150", "n3 150"]);
+  t.strictSame(
     tasks().flatMap(({ nodeId, slot }) => (nodeId === "" ? [] : `${slot} ${nodeId}`)),
     ["7 n2"],
   );

@@ -33,7 +33,11 @@ function moved() {
 }
 
 t.test("the copy that a move has left may go", async t => {
-  t.same([REMOVE, OVERWRITE, REPLACE].map(moved().ask), ["permitted", "permitted", "permitted"]);
+  t.strictSame([REMOVE, OVERWRITE, REPLACE].map(moved().ask), [
+    "permitted",
+    "permitted",
+    "permitted",
+  ]);
 });
 
 t.test("a copy that a service uses is not removed", async t => {

@@ -62,9 +62,9 @@ for (const kind of HOLD_KINDS) {
     const facts = { nowMs: 0, managers: [], sites: [], backups: [], certificates: [] };
     const texts = problemsOf(scene.store.view, facts).map(({ text }) => text);
     t.match(texts.join("\n"), STATUS[kind]);
-    t.same(barredIn(scene, "app:2"), BARRED[kind]);
+    t.strictSame(barredIn(scene, "app:2"), BARRED[kind]);
     keepPresentData(scene, kind);
-    t.same(barredIn(scene, "app:3"), []);
+    t.strictSame(barredIn(scene, "app:3"), []);
   });
 }
 

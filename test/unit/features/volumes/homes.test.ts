@@ -41,14 +41,14 @@ t.test("a task that keeps no volume starts elsewhere and says so", async t => {
   sim.setNode("n2", "ready", "drain");
   const note = "starts with a new, empty volume: data stays behind on node n2 (drained)";
   t.equal(sim.where("db"), `n1: ${note}`);
-  t.same(sim.listing(), ["n1/data in use", "n2/data left behind"]);
-  t.same(keptVolumes(sim.store.view), [], "scripts that remove what is left do not see it");
+  t.strictSame(sim.listing(), ["n1/data in use", "n2/data left behind"]);
+  t.strictSame(keptVolumes(sim.store.view), [], "scripts that remove what is left do not see it");
   sim.setNode("n2", "ready", "active");
   sim.failAll("app:1");
   t.equal(sim.where("db"), "n1", "it stays with the data that it has now");
   sim.deploy("db", { data: "keep" });
   t.equal(sim.move(["data"], "", "n2").where("db"), "n2", "until the user chooses the other copy");
-  t.same(sim.listing(), ["n1/data left", "n2/data in use"]);
+  t.strictSame(sim.listing(), ["n1/data left", "n2/data in use"]);
 });
 
 t.test("a label that comes too late does not offer the old data for removal", async t => {
@@ -161,7 +161,7 @@ t.test("a release keeps the volumes that the user has restored elsewhere", async
   sim.volumes.set("n3", new Map([["data", 1]]));
   t.match(sim.move(["data"], "", "n3").where("db"), /^waits, because its data is on several nodes/);
   sim.release("db");
-  t.same(
+  t.strictSame(
     homesOf(sim.store.view, "data").map(({ nodeId }) => nodeId),
     ["n3"],
   );
@@ -202,11 +202,11 @@ t.test("the users of a kept volume get one node that suits them all", async t =>
   sim.deploy("db", { data: "keep", cpus: 1, host: "!=n1" });
   sim.deploy("app", { data: "keep", volumes: ["data", "uploads"], replicas: 2, cpus: 1 });
   sim.deploy("thumbs", { volumes: ["uploads"], host: "!=n2", isJob: true });
-  t.same(
+  t.strictSame(
     ["db", "app"].map(name => sim.where(name)),
     ["n4", "n4 | n4"],
   );
-  t.same(
+  t.strictSame(
     sim.store.view.tasksOfService("s4").map(({ nodeId }) => nodeId),
     ["n4"],
   );
@@ -224,7 +224,7 @@ t.test("a volume stays kept, whichever of its users is removed first", async t =
     const left = { length: 1, 0: { nodeId: "n2", service: "db", state: "left" } };
     t.match(keptVolumes(sim.store.view), left, `${order}`);
     sim.deploy("dump", READER).rest().deploy("db", READER).rest();
-    t.same(keptVolumes(sim.store.view), [], "until the service returns without keeping it");
+    t.strictSame(keptVolumes(sim.store.view), [], "until the service returns without keeping it");
   }
 });
 
@@ -264,7 +264,7 @@ t.test("a label restarts nothing, and replicas on several nodes wait for a choic
   const sim = new DataCluster().deploy("web", { replicas: 2 }).rest();
   const before = sim.wanted("web").map(({ id }) => id);
   sim.deploy("web", { replicas: 2, data: "keep" }).rest();
-  t.same(
+  t.strictSame(
     sim.wanted("web").map(({ id }) => id),
     before,
   );
@@ -293,7 +293,7 @@ for (const data of [undefined, "keep", "stateful"] as const) {
     t.match(sim.store.view.table("moves").get(failing), { phase: "failed", message: /n3 is down/ });
     sim.setNode("n3", "ready", "active");
     t.equal(sim.move(["data"], "n2", "n3").where("db"), "n3");
-    t.same(sim.listing(), ["n2/data left", "n3/data in use"]);
+    t.strictSame(sim.listing(), ["n2/data left", "n3/data in use"]);
     t.equal(sim.move(["data"], "n3", "n2").where("db"), "n2");
   });
 }
@@ -342,8 +342,8 @@ t.test("a job that has completed does not draw the data back", async t => {
   sim.store.put({ op: "taskStatus", id: job?.id ?? "", status: aStatus("complete") });
   sim.containers.delete(job?.id ?? "");
   t.equal(sim.move(["data"], "n2", "n3").where("db"), "n3");
-  t.same(sim.listing(), ["n2/data left", "n3/data in use"]);
-  t.same(sim.wanted("migrate"), [], "and does not run again");
+  t.strictSame(sim.listing(), ["n2/data left", "n3/data in use"]);
+  t.strictSame(sim.wanted("migrate"), [], "and does not run again");
 });
 
 for (const when of ["before", "after"]) {
@@ -362,11 +362,11 @@ for (const when of ["before", "after"]) {
     if (when === "after") replace();
     sim.remove("db").rest().volumes.delete("n1");
     store.put({ op: "delete", table: "volumes", id: "n1/data" });
-    t.same(sim.listing(), []);
+    t.strictSame(sim.listing(), []);
     sim.volumes.set("again", new Map([["data", 1]]));
     store.put({ op: "create", table: "nodes", row: { ...node, id: "again" } });
     t.match(sim.deploy("new", { data: "keep", host: "==n2" }).where("new"), /^waits.* old copy n2/);
-    t.same(sim.listing(), ["n2/data left"]);
+    t.strictSame(sim.listing(), ["n2/data left"]);
     t.match(sim.move(["data"], "", "again").where("new"), /^again/, "the user may choose it");
   });
 }
@@ -381,7 +381,7 @@ t.test(
     store.put({ op: "patch", table: "volumes", id: "n2/data", fields: { mark } });
     store.put(...nodeRemoval(store.view, "n2", clock.nowMs()));
     const found = { name: "data", changedAtMs: 1 };
-    t.same(returnedCopyChanges(store.view, { ...same, id: "again" }, found), []);
+    t.strictSame(returnedCopyChanges(store.view, { ...same, id: "again" }, found), []);
     t.match(returnedCopyChanges(store.view, renamed, { ...found, mark }).at(-1), {
       row: { id: "n3/data", isSuperseded: true },
     });

@@ -41,7 +41,7 @@ t.test("a digest is the same with a sha256sum that replaces bytes in names", asy
   const digest = await digestOf(dir, signal);
 
   putFirstInPath(t, join(root, "bin/sha256sum"));
-  t.same(await digestOf(dir, signal), digest);
+  t.strictSame(await digestOf(dir, signal), digest);
   writeFileSync(latin1, "4");
   t.not((await digestOf(dir, signal)).contents, digest.contents);
 });

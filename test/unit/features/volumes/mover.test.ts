@@ -88,7 +88,7 @@ for (const [dead, relay] of [
       if (kind === "relay-volume") relays.push(nodeId);
     });
     t.equal(move()?.phase, "done");
-    t.same(relays, [relay]);
+    t.strictSame(relays, [relay]);
     t.ok(sim.clock.monoMs() - startMs < 1_000, "the stopped tasks do not wait for them");
   });
 }
@@ -113,7 +113,7 @@ t.test("the last copies are repeated together if the source saw a container", as
     return { state: sent.length === 2 ? "failed" : "done", startedAtMs: sent.length };
   });
   t.equal(move()?.phase, "done");
-  t.same(
+  t.strictSame(
     sent.map(job => [job.name, "hasList" in job && job.hasList, job.isLast && job.unused]),
     [
       ["data", true, { names: ["data", "wal"] }],
@@ -146,9 +146,9 @@ t.test("the leader tells each node which stages it still wants", async t => {
     const isCopying = question.kind === "relay-volume" && told.size === 0;
     return isCopying ? sleep(sim.clock, 400_000).then(() => ({})) : null;
   });
-  t.same([told.get("n1"), told.get("n2")], [[], [move()?.id]]);
+  t.strictSame([told.get("n1"), told.get("n2")], [[], [move()?.id]]);
   await elapse(sim.clock, 300_000);
-  t.same(told.get("n2"), []);
+  t.strictSame(told.get("n2"), []);
 });
 
 for (const [what, change, message] of [
@@ -167,7 +167,7 @@ for (const [what, change, message] of [
       return null;
     });
     t.match(move(), { phase: "failed", message });
-    t.same(actions, ["discard"]);
+    t.strictSame(actions, ["discard"]);
   });
 }
 
@@ -178,7 +178,7 @@ t.test("a move installs over an empty volume only while that is empty", async t 
     if (question.kind === "volume-job" && question.start?.action === "install")
       orders.push(...question.start.volumes);
   });
-  t.same(orders, [{ name: "data", labels: {}, needsEmpty: true }]);
+  t.strictSame(orders, [{ name: "data", labels: {}, needsEmpty: true }]);
 });
 
 t.test("an import into an empty volume fails if tasks have written to it meanwhile", async t => {
@@ -225,7 +225,7 @@ t.test("a restore passes the routine moves, and those that wait say so", async t
       message === "waits for other moves" ? id : [],
     );
   await settle();
-  t.same(
+  t.strictSame(
     [started, queued()],
     [
       ["move1", "move2", "restore"],
@@ -235,7 +235,11 @@ t.test("a restore passes the routine moves, and those that wait say so", async t
   const fields = { waitsFor: "job", message: "waits for the end of job dump" } as const;
   store.put({ op: "patch", table: "moves", id: "move1", fields });
   await settle();
-  t.same([started.at(-1), queued()], ["move3", ["move4"]], "a move that waits gives up its place");
+  t.strictSame(
+    [started.at(-1), queued()],
+    ["move3", ["move4"]],
+    "a move that waits gives up its place",
+  );
 });
 
 t.test("the kept volumes of a removed service still move together", async t => {
@@ -245,8 +249,12 @@ t.test("the kept volumes of a removed service still move together", async t => {
     .rest()
     .remove("db")
     .remove("web");
-  t.same(movingWith(sim.store.view, "n1", "data").names, ["data", "wal"], "while its task stops");
-  t.same(movingWith(sim.rest().store.view, "n1", "data").names, ["data", "wal"]);
+  t.strictSame(
+    movingWith(sim.store.view, "n1", "data").names,
+    ["data", "wal"],
+    "while its task stops",
+  );
+  t.strictSame(movingWith(sim.rest().store.view, "n1", "data").names, ["data", "wal"]);
 });
 
 for (const phase of ["copying", "stopping"] as const) {
@@ -279,7 +287,7 @@ for (const [kind, when, lacks] of [
       (_, question) => question.kind === "get-image" && lacks[phases.push(move()?.phase) - 1],
     );
     t.match(move(), { phase: "failed", message: /n2 lacks the image .*: no room/ });
-    t.same(
+    t.strictSame(
       phases,
       lacks.map(() => "copying"),
     );
@@ -292,7 +300,7 @@ t.test("a worker gets the images of a move to it from the managers", async t => 
     .deploy("db", { data: "keep", host: "==n1", volumes: ["data"], image })
     .rest();
   sim.hold({ kind: "move", names: ["data"], fromId: "n1", toId: "n2" });
-  t.same(
+  t.strictSame(
     ["n2", "n3"].map(id => mayTake(sim.store.view, image, id)),
     [true, false],
   );
@@ -315,7 +323,7 @@ for (const end of ["done", "failed"] as const) {
         new AbortController().signal,
       );
       sim.rest();
-      t.same(running(), ["db"]);
+      t.strictSame(running(), ["db"]);
       if (end === "failed")
         sim.store.put({
           op: "patch",
@@ -325,7 +333,7 @@ for (const end of ["done", "failed"] as const) {
         });
       await settle();
       sim.rest();
-      t.same(running(), end === "failed" ? ["db", "worker"] : []);
+      t.strictSame(running(), end === "failed" ? ["db", "worker"] : []);
       await finished;
       t.equal(move()?.phase, end);
     },

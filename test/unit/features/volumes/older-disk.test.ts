@@ -43,7 +43,7 @@ async function watched(t: Test) {
 t.test("an older disk keeps the newer backups until the user has chosen", async t => {
   const { scene, backUp, goBack, problems } = await watched(t);
   backUp();
-  t.same(problems(), []);
+  t.strictSame(problems(), []);
   await goBack();
   t.match(
     problems(),
@@ -57,7 +57,7 @@ t.test("an older disk keeps the newer backups until the user has chosen", async 
   );
   t.match(backupSource(scene.store.view, "data").blocker, "older than the last backup");
   scene.move(["data", "files"], "", "n1");
-  t.same(problems(), []);
+  t.strictSame(problems(), []);
 });
 
 t.test("without a newer backup, it is only reported", async t => {
@@ -73,5 +73,5 @@ t.test("a disk that went back without a home is not blamed for a later one", asy
   await goBack();
   scene.move(["data", "files"], "n3", "n1");
   await pass();
-  t.same(problems(), []);
+  t.strictSame(problems(), []);
 });

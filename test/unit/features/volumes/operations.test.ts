@@ -99,15 +99,15 @@ t.test("a volume can be removed by its name, unless a replica uses it", async t 
     await rig.client.call("volume.list", {}, never),
     exactly([{ service: "db", state: "left" }]),
   );
-  t.same(asked, [], "removing the service removes no volume");
+  t.strictSame(asked, [], "removing the service removes no volume");
   t.equal(await refusal(rig, "volume.remove", args), "done");
-  t.same(asked, [{ kind: "remove-volume", name: "data-1" }]);
+  t.strictSame(asked, [{ kind: "remove-volume", name: "data-1" }]);
   t.equal(
     rig.store.view.table("tasks").get("t1")?.desiredState,
     "remove",
     "the container is removed before its volume",
   );
-  t.same(await rig.client.call("volume.list", {}, never), []);
+  t.strictSame(await rig.client.call("volume.list", {}, never), []);
 });
 
 t.test("a leader that cannot commit has no volume removed", async t => {
@@ -120,7 +120,7 @@ t.test("a leader that cannot commit has no volume removed", async t => {
   asked.length = 0;
   rig.store.failWith = new SwarmError("failed_precondition", "another manager leads");
   t.match(await refusal(rig, "volume.remove", { node: "w1", name: "data-1" }), /another manager/);
-  t.same(asked, []);
+  t.strictSame(asked, []);
 });
 
 t.test("a replica is not released while its volume moves", async t => {

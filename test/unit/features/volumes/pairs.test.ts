@@ -26,7 +26,7 @@ for (const first of ["move", "import w1", "restore w1"]) {
         if (found === null) break;
         faults.push(...found);
       }
-      t.same(faults, [], upset);
+      t.strictSame(faults, [], upset);
       t.ok(step >= 5, "it has come to its end");
     }
   });
@@ -35,7 +35,11 @@ for (const first of ["move", "import w1", "restore w1"]) {
 t.test("a removal that is slow on its node is not overtaken", async t => {
   for (const second of COMMAND_NAMES) {
     const start = "after a move";
-    t.same(await faultsOf({ start, first: "rm w2", second, upset: "delay", step: 0 }), [], second);
+    t.strictSame(
+      await faultsOf({ start, first: "rm w2", second, upset: "delay", step: 0 }),
+      [],
+      second,
+    );
   }
 });
 
@@ -43,7 +47,7 @@ t.test("nothing but a choice of the user touches a copy that may be the newest",
   for (const first of COMMAND_NAMES) {
     const start = "with a copy in doubt";
     const faults = await faultsOf({ start, first, second: "", upset: "delay", step: 0 });
-    t.same(faults ?? [], [], first);
+    t.strictSame(faults ?? [], [], first);
   }
 });
 
@@ -58,6 +62,6 @@ t.test("every pair of commands keeps the data, one home, and the truth", async t
       const found = await faultsOf({ ...pair, step: randomInt(rng, STEPS_MAX) });
       faults.push(...(found ?? (await faultsOf({ ...pair, step: 0 })) ?? []));
     }
-    t.same(faults, [], first);
+    t.strictSame(faults, [], first);
   }
 });

@@ -42,5 +42,5 @@ t.test("a volume is removed although the agent removes its container at the same
   };
   const engine = { docker: () => docker } as unknown as Engine;
   await removeVolume({ name: "data" }, { engine, clock: realClock }, never);
-  t.same(answers, []);
+  t.strictSame(answers, []);
 });

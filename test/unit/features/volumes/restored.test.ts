@@ -110,17 +110,17 @@ for (const form of [{ data: "keep" }, { data: "stateful" }, {}] as const) {
     const old = await aWorld(t, form);
     const saved = old.sim.saved();
     await old.move("n1", "n2");
-    t.same(old.marks(), ["n1/data left", "n2/data home"]);
+    t.strictSame(old.marks(), ["n1/data left", "n2/data home"]);
     const world = old.restore(t, saved);
     t.equal(await world.where(), WAITS + ON_N2);
-    t.same(world.problems(), [
+    t.strictSame(world.problems(), [
       "db waits, because it would start on an old copy of its data: swarmd volume use n2/data",
     ]);
     t.equal(whyHeld(world.sim.store.view, ["data"], "removal"), ON_N2);
-    t.same(world.marks(), old.marks(), "the evidence stays");
+    t.strictSame(world.marks(), old.marks(), "the evidence stays");
     await world.move("", "n2");
     t.equal(await world.where(), "n2");
-    t.same(world.problems(), []);
+    t.strictSame(world.problems(), []);
     t.equal(whyHeld(world.sim.store.view, ["data"], "removal"), null);
   });
 }
@@ -137,7 +137,7 @@ t.test(
     t.equal(await world.where(), "n1");
     world.asked.length = 0;
     await world.where();
-    t.same(world.asked, [], "then the nodes are left alone");
+    t.strictSame(world.asked, [], "then the nodes are left alone");
     const { view } = old.restore(t, old.sim.saved(), { n2: "down" }).sim.store;
     const copy = {
       name: "data",
@@ -165,7 +165,7 @@ t.test("the user may go back to the old copy, and the other one is then marked",
   t.equal(await world.where(), WAITS + ON_N2);
   await world.move("", "n1");
   t.equal(await world.where(), "n1");
-  t.same(world.marks(), ["n1/data home", "n2/data left"]);
+  t.strictSame(world.marks(), ["n1/data home", "n2/data left"]);
 });
 
 t.test(
@@ -203,7 +203,7 @@ t.test("a home that was down when it was left has no such mark", async t => {
   old.sim.release("db").deploy("db", { data: "keep", host: "==n2" });
   t.match(await old.where(), /^n2/);
   old.sim.volumes.get("n2")?.set("data", 1);
-  t.same(old.marks(), ["n1/data home", "n2/data home"]);
+  t.strictSame(old.marks(), ["n1/data home", "n2/data home"]);
   t.equal(
     await old.restore(t, saved).where(),
     WAITS + ON_N2,
@@ -214,13 +214,15 @@ t.test("a home that was down when it was left has no such mark", async t => {
   t.equal(await world.where(), "n1", "nothing tells of a newer copy");
   world.sim.setNode("n2", "ready", "active");
   t.equal(await world.where(), "n1", "a task that runs is not stopped");
-  t.same(world.problems(), ["db may run on an old copy of its data: swarmd volume use n2/data"]);
+  t.strictSame(world.problems(), [
+    "db may run on an old copy of its data: swarmd volume use n2/data",
+  ]);
   world.sim.failOne();
   t.equal(await world.where(), WAITS + ON_N2);
 
   old.sim.setNode("n1", "ready", "active");
   t.match(await old.where(), /^n2/);
-  t.same(old.marks(), ["n1/data left", "n2/data home"], "it gets the mark when it returns");
+  t.strictSame(old.marks(), ["n1/data left", "n2/data home"], "it gets the mark when it returns");
 });
 
 t.test("without marks, the times of the files make a task wait", async t => {
@@ -263,7 +265,7 @@ for (const data of ["keep", "stateful"] as const) {
     store.put(...nodeRemoval(store.view, "n1", clock.nowMs()));
     const note = data === "stateful" ? ": uses data of node n1; also found: node n2 has data" : "";
     t.equal(await world.where(), `again${note}`);
-    t.same(world.problems(), []);
+    t.strictSame(world.problems(), []);
   });
 }
 

@@ -124,7 +124,7 @@ t.test("a volume that somebody removed binds the replica to no node", t => {
   sim.volumes.clear();
   sim.addService("s2", db({ on: "n1" }));
   t.equal(outcome(sim), "n1: starts with a new, empty volume: its old volume data-1 was not found");
-  t.same(
+  t.strictSame(
     [...sim.store.view.table("volumes").all()].map(({ id }) => id),
     ["n1/data-1"],
   );
@@ -213,7 +213,7 @@ t.test(
     sim.addService("s1", db({ replicas: 100 }));
     sim.plan();
     const questions = volumeQuestions(sim.store.view, sim.seeking());
-    t.same(
+    t.strictSame(
       [...questions].map(([id, names]) => `${id} ${names.size}`),
       ["n1 100", "n2 100", "n3 100"],
     );
@@ -226,7 +226,10 @@ t.test(
     const again = sim.seeking();
     t.equal(again.length, 1);
     const [home] = sim.store.view.volumesOfSlot("db", 1);
-    t.same([...volumeQuestions(sim.store.view, again)], [[home?.nodeId, new Set(["data-1"])]]);
+    t.strictSame(
+      [...volumeQuestions(sim.store.view, again)],
+      [[home?.nodeId, new Set(["data-1"])]],
+    );
     t.end();
   },
 );
@@ -244,7 +247,7 @@ t.test("a node that does not answer is named, and its recorded volumes count", t
     }
     const [task] = tasks;
     if (task === undefined) throw new Error("no task seeks volumes");
-    t.same(
+    t.strictSame(
       volumeChanges(view, task, new Map()),
       [],
       "before any node has answered, the task stays as it is",

@@ -102,7 +102,7 @@ t.test("no deployment starts a second server on a directory", async t => {
     await t.rejects(up(cluster, spec), SECOND);
   await up(cluster, asOneOff(server("shop_db-run-2", own, { Args: ["psql"] }), false));
   await up(cluster, server("tools_backup", EXTERNAL, { Image: "pgbackrest" }));
-  t.same(sharedDataProblems(cluster.store.view), []);
+  t.strictSame(sharedDataProblems(cluster.store.view), []);
 
   const bind: Mount = { Type: "bind", Source: "/srv/pg", Target };
   const nfs = { type: "nfs", o: "addr=files.test", device: ":/pg" };
@@ -166,8 +166,8 @@ t.test("the new volumes of a project go to one host, while that takes tasks", as
     ];
   };
   const [id = "", ...others] = await hostsAfter("a", "b");
-  t.same(others, []);
-  t.same(await hostsAfter("c"), [id]);
+  t.strictSame(others, []);
+  t.strictSame(await hostsAfter("c"), [id]);
   cluster.store.put({
     op: "patch",
     table: "nodes",

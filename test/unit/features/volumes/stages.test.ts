@@ -46,7 +46,7 @@ for (const made of [0, 1, 2, 3, 4]) {
     t.match(await node.run(install()), { state: "done" });
     t.match(await node.run(install()), { state: "done" }, "also twice");
     await node.run({ action: "discard", stageId: "m" });
-    t.same([node.words, node.stageNames], [INSTALLED, []]);
+    t.strictSame([node.words, node.stageNames], [INSTALLED, []]);
   });
 }
 
@@ -71,7 +71,7 @@ t.test("a promotion that has begun is finished, and not made again", async t => 
     t.match(await node.run(job), { state: "done" }, attempt);
     await node.restart();
   }
-  t.same([node.words, promotions], [INSTALLED, 1]);
+  t.strictSame([node.words, promotions], [INSTALLED, 1]);
 });
 
 const REFUSALS: Record<string, (node: VolumeNode) => unknown> = {
@@ -86,7 +86,7 @@ for (const [error, prepare] of Object.entries(REFUSALS)) {
     const node = await filled(aNode(t));
     await prepare(node);
     t.match(await node.run(install(error.endsWith("any more"))), { state: "failed", error });
-    t.same(
+    t.strictSame(
       NAMES.map(name => node.read(name)),
       ["old", "old"],
     );
@@ -108,10 +108,10 @@ t.test("a stage stays until the leader says that its move has ended", async t =>
   await node.stages.openScratch("export", "data", never);
   node.disk.folder("of-a-user", { "swarmd.stage": "ended" });
   await node.restart();
-  t.same(ids(), ["open", "ended"], "a start removes only scratch");
+  t.strictSame(ids(), ["open", "ended"], "a start removes only scratch");
   await node.fill("import", "data", "new");
   await node.answer({ kind: "keep-stages", ids: ["open"] });
-  t.same(ids(), ["open", "import"], "an import has no move yet");
+  t.strictSame(ids(), ["open", "import"], "an import has no move yet");
   t.ok(node.disk.volumes.has("of-a-user"), "a label does not make a stage");
 });
 

@@ -121,7 +121,7 @@ function run(seed: number): string {
 
 t.test("kept volumes, with random failures, changes and moves", async t => {
   const faults = Array.from({ length: SEEDS }, (_, seed) => `${seed}: ${run(seed)}`);
-  t.same(
+  t.strictSame(
     faults.filter(text => !text.endsWith(": ")),
     [],
   );

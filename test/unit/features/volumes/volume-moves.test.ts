@@ -77,7 +77,7 @@ t.test("a plan names size, services and pause, and starts nothing", async t => {
     services: exactly(["db"]),
   });
   t.ok((offer?.lastCopyMs ?? 0) > 0);
-  t.same(movesIn(rig), []);
+  t.strictSame(movesIn(rig), []);
 });
 
 /** Gives w2 a copy of `data` that was left, by a move if it has a lineage. */
@@ -148,7 +148,7 @@ t.test("a move is refused with its reason", async t => {
     const rig = await world();
     Object.assign(rig.hosts, hosts);
     t.match(await refusal(rig, "volume.move", MOVE), reason);
-    t.same(movesIn(rig), []);
+    t.strictSame(movesIn(rig), []);
   }
   const pinned = await world({ data: "keep", host: "==w1" });
   t.match(await refusal(pinned, "volume.move", MOVE), /w2 cannot run the tasks/);
@@ -182,9 +182,9 @@ t.test("an import that fails after its order does not say that nothing has chang
   const texts = async (): Promise<readonly string[]> =>
     (await rig.client.call("move.list", {}, never)).map(failureText);
   rig.store.put({ op: "create", table: "moves", row: { ...row, ...failed } });
-  t.same(await texts(), ["data stays unchanged: node w1 is down"]);
+  t.strictSame(await texts(), ["data stays unchanged: node w1 is down"]);
   rig.store.put({ op: "patch", table: "moves", id: "i", fields: { asideNames: ["data.before"] } });
-  t.same(await texts(), [
+  t.strictSame(await texts(), [
     "data: node w1 is down; node w1 may have the new data already. " +
       "If so, the replaced data is in w1/data.before",
   ]);
@@ -196,10 +196,10 @@ t.test("the volumes of a node move together or not at all", async t => {
   const args = { ref: "w1", id: "move", isPlan: false };
   rig.hosts["w2"] = { room: { bytes: 2 * GIB, files: 1e6 } };
   t.match(await refusal(rig, "node.moveData", args), /has no room/, "each alone would fit");
-  t.same(movesIn(rig), []);
+  t.strictSame(movesIn(rig), []);
   rig.hosts["w2"] = {};
   t.equal(await refusal(rig, "node.moveData", args), "done");
-  t.same(
+  t.strictSame(
     movesIn(rig)
       .flatMap(({ names }) => names)
       .sort(),
@@ -242,7 +242,7 @@ t.test(
       node && splitWarnings(rig.store.view, ["data"], node),
       exactly([/^db will wait until volume conf is on node w2, too: swarmd volume move conf w2/]),
     );
-    t.same(node && splitWarnings(rig.store.view, ["data", "conf"], node), []);
+    t.strictSame(node && splitWarnings(rig.store.view, ["data", "conf"], node), []);
     const status = { state: "down", message: "", addr: "" } as const;
     rig.store.put({ op: "patch", table: "nodes", id: "w1", fields: { status } });
     t.match(
@@ -343,5 +343,5 @@ t.test("a running service does not switch to a copy on a node without its image"
     await refused(rig.client.call("volume.use", args, never)),
     /w2 lacks the image .*no room/,
   );
-  t.same(movesIn(rig), []);
+  t.strictSame(movesIn(rig), []);
 });
