@@ -6,6 +6,7 @@ import { addCommands } from "../../../cli/program.ts";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
 import { problemsOf } from "../../../src/features/status/core/problems/problems.ts";
 import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
+import { EMPTY_SHOP } from "../../support/cli-answers.ts";
 import { ALL_IMAGES, fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 import { NO_TIMEOUT } from "../../support/eventually.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
@@ -43,6 +44,9 @@ async function commandsOf(t: Test, cluster: ProjectCluster) {
   const facts = { managers: [], sites: [], backups: [], certificates: [] };
   const { socket, seen } = await fakeDaemon(t, {
     ...ALL_IMAGES,
+    ...EMPTY_SHOP,
+    "GET /swarmd/v1/reports/services": () =>
+      cluster.call("service.reports", { services: "", stack: name }),
     "GET /nodes": [],
     "GET /tasks": [],
     "GET /services": [],

@@ -224,6 +224,7 @@ t.test("the command line names remaining volumes and waiting replicas", async t 
       { ...volume, state: "in use" },
       { ...volume, nodeId: "id2", hostname: "w2", state: "left" },
     ],
+    "GET /swarmd/v1/bucket": { address: "", backups: [] },
     "DELETE /swarmd/v1/volumes/id2/data-1": {},
     "GET /swarmd/v1/replicas/db.1/tie": tie,
     "POST /swarmd/v1/replicas/db.1/release": tie,
