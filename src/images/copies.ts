@@ -52,7 +52,7 @@ export async function keepCopies(deps: ManagerCopiesDeps, signal: AbortSignal): 
         .table("services")
         .unordered()
         .map(({ spec }) => readService(spec))
-        .filter(({ isCompose, oneOff }) => isCompose && oneOff === null)
+        .filter(({ remembersImage }) => remembersImage)
         .map(({ name, image }) => ({ service: name, image })),
     );
     const essential = essentialImages(store.view);

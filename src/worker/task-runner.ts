@@ -468,10 +468,8 @@ export class TaskRunner implements Partner {
     // The pid is reported only after `post_start`, so a restarted daemon can tell whether the hook has run.
     if (isStopping || isTerminal(status.state)) this.#hooks.abandon();
     else if (container?.phase === "running" && status.pid === 0) this.#hooks.started(container.id);
-    // For a compose service, swarmd runs Docker's health check itself, to learn sooner that it passes.
-    // Other tasks wait for the Engine's first check, as in swarm mode.
     const checksHealthEarly =
-      !isStopping && status.state === "starting" && readService(assigned.spec).isCompose;
+      !isStopping && status.state === "starting" && readService(assigned.spec).checksHealthEarly;
     if (!checksHealthEarly) this.#health.follow(null);
     else if (container !== null) this.#health.follow(container);
     if (isStopping) this.#checks.follow(0);
@@ -523,7 +521,7 @@ export class TaskRunner implements Partner {
         .filter(addr => addr !== ""),
       checks: this.#sites.applyTo(this.#ownChecks()),
       isInHook: this.#hooks.isRunning,
-      keepsUnhealthy: readService(assigned.spec).isCompose,
+      keepsUnhealthy: readService(assigned.spec).keepsUnhealthy,
       stopReason,
       failure: this.#failure,
       lastingError: this.#lastingError(),

@@ -1,10 +1,6 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { isIn } from "../../base/lookups.ts";
-import {
-  containerHolder,
-  keepsContainers,
-  tasksOfReplica,
-} from "../../model/service/kept-containers.ts";
+import { containerHolder, tasksOfReplica } from "../../model/service/kept-containers.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isHeldBack } from "../../model/service/start-order.ts";
 import { addressOwner, slotMates } from "../../model/service/stateful.ts";
@@ -232,7 +228,9 @@ class TaskAllocator implements Planner {
     const { before, after } = event;
     // When a task ends or is deleted, its successor may be able to inherit addresses.
     const heirsOf = (task: Task | null): readonly string[] =>
-      task !== null && keepsContainers(specOfTask(view, task)?.spec) ? [task.serviceId] : [];
+      task !== null && readService(specOfTask(view, task)?.spec).keepsContainer
+        ? [task.serviceId]
+        : [];
     if (after === null) return [...this.#waiting, ...heirsOf(before)];
     if (before !== null && mayFreeAddresses(before, after))
       return [...this.#waiting, ...(isTerminal(after.status.state) ? heirsOf(after) : [])];
@@ -387,7 +385,7 @@ function endedHolder(view: StateView, task: Task): Task | null {
 
 /** Whether an earlier task of the replica has not ended yet, and may pass its container on to this one. */
 function hasLivePredecessor(view: StateView, task: Task): boolean {
-  if (!keepsContainers(specOfTask(view, task)?.spec) || endedHolder(view, task) !== null)
+  if (!readService(specOfTask(view, task)?.spec).keepsContainer || endedHolder(view, task) !== null)
     return false;
   return tasksOfReplica(view, task).some(
     other => other.id !== task.id && !isTerminal(other.status.state),

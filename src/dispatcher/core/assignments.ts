@@ -7,7 +7,7 @@ import type {
 } from "../../model/node/assignment.ts";
 import { containerNameOf } from "../../model/service/container-names.ts";
 import { withHostname, withLogDriver } from "../../model/service/edit-spec.ts";
-import { keepsContainers, sameContainers } from "../../model/service/kept-containers.ts";
+import { sameContainers } from "../../model/service/kept-containers.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Release } from "../../model/state/release-rows.ts";
 import type { Config, Secret, Task } from "../../model/state/rows.ts";
@@ -82,7 +82,7 @@ function withTaskDefaults(view: StateView, task: Task, spec: ServiceSpec): Assig
  * The node then skips the `pre_stop` commands, as docker compose does.
  */
 function isReplaced(view: StateView, task: Task, spec: ServiceSpec): boolean {
-  if (isWanted(task.desiredState) || !keepsContainers(spec)) return false;
+  if (isWanted(task.desiredState) || !readService(spec).keepsContainer) return false;
   const service = view.table("services").get(task.serviceId);
   return service !== undefined && !service.pendingDelete && !sameContainers(spec, service.spec);
 }

@@ -496,5 +496,5 @@ function isLastResort(view: StateView, task: Task): boolean {
   const isHeldBack =
     status.isAwaitingSites === true ||
     (task.awaitedPorts !== undefined && status.state === "starting");
-  return isHeldBack || readService(specOfTask(view, task)?.spec).isCompose;
+  return isHeldBack || readService(specOfTask(view, task)?.spec).servesUnhealthy;
 }

@@ -8,7 +8,6 @@ import { hasRun, isTerminal, isWanted } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import { withForceUpdate, withForceUpdateOf } from "./edit-spec.ts";
 import { readService } from "./read-service.ts";
-import { runsContinuously } from "./role.ts";
 import { sameTasks } from "./spec-equality.ts";
 
 /**
@@ -16,11 +15,6 @@ import { sameTasks } from "./spec-equality.ts";
  * definition and host stay the same. A task still runs only once, so the next task *adopts* the stopped
  * container of its predecessor (docs/design/containers.md).
  */
-
-/** Whether the service's replicas keep their containers. */
-export function keepsContainers(spec: ServiceSpec | undefined): boolean {
-  return readService(spec).isCompose && runsContinuously(spec);
-}
 
 /**
  * `compose restart` must keep the containers, and a forced update must replace them, but both can only
@@ -36,7 +30,10 @@ function forceUpdateOf(spec: ServiceSpec): number {
 
 /** Makes an update start all tasks again, in their containers if the service keeps them. */
 export function restarted<S extends ServiceSpec>(spec: S): S {
-  return withForceUpdate(spec, forceUpdateOf(spec) + (keepsContainers(spec) ? RESTART_STEP : 1));
+  return withForceUpdate(
+    spec,
+    forceUpdateOf(spec) + (readService(spec).keepsContainer ? RESTART_STEP : 1),
+  );
 }
 
 /** Caches the specs that `sameContainers` compares, so that `sameTasks` can cache its results for them. */
@@ -51,7 +48,12 @@ export function sameContainers(
   b: ServiceSpec | undefined,
   slot = 1,
 ): boolean {
-  if (a === undefined || b === undefined || !keepsContainers(a) || !keepsContainers(b))
+  if (
+    a === undefined ||
+    b === undefined ||
+    !readService(a).keepsContainer ||
+    !readService(b).keepsContainer
+  )
     return false;
   if ((forceUpdateOf(a) - forceUpdateOf(b)) % RESTART_STEP !== 0) return false;
   const known = WITH_FORCE_UPDATE_OF.getOrInsertComputed(
@@ -101,7 +103,7 @@ export function tasksOfReplica(
  */
 export function containerHolder(view: StateView, replica: Replica): Task | null {
   const spec = specOfTask(view, replica)?.spec;
-  if (!keepsContainers(spec)) return null;
+  if (!readService(spec).keepsContainer) return null;
   // The tasks, up to this version, whose container may have files: it ran, began to start, or was adopted.
   const started = tasksOfReplica(view, replica).filter(
     task =>
@@ -135,7 +137,7 @@ function hasReplaced(later: Task, holder: Task): boolean {
 /** Whether the next task of the service's present spec would adopt the container of this task. */
 export function holdsKeptContainer(view: StateView, task: Task): boolean {
   const service = view.table("services").get(task.serviceId);
-  if (service === undefined || service.pendingDelete || !keepsContainers(service.spec))
+  if (service === undefined || service.pendingDelete || !readService(service.spec).keepsContainer)
     return false;
   const { serviceId, slot, nodeId } = task;
   // While a new version waits to start, tasks still run the version in `startWait.runs` (0: none).

@@ -8,6 +8,7 @@ import {
 import { type OptionValues, readOptions } from "./options/all-options.ts";
 import { STOPPED_LABEL } from "./options/compose.ts";
 import { shortName } from "./options/stateful.ts";
+import { type Policies, policiesOf } from "./policies.ts";
 
 export interface RestartPolicyMs extends DockerRestart {
   /** The longest delay after repeated fast failures. Equal to delayMs if backoff is off. */
@@ -24,7 +25,8 @@ export interface UpdatePolicy extends Omit<DockerUpdate, "order"> {
 /** All settings of a service. None is missing: those that the spec lacks have their defaults. */
 export interface ServiceSettings
   extends Omit<DockerSettings, "restart" | "update" | "rollback">,
-    OptionValues {
+    OptionValues,
+    Policies {
   readonly restart: RestartPolicyMs;
   readonly update: UpdatePolicy;
   readonly rollback: UpdatePolicy;
@@ -52,7 +54,7 @@ function settingsOf(spec: ServiceSpec): ServiceSettings {
     return { parallelism, delayMs, monitorMs, failureAction, maxFailureRatio, order, deadlineMs };
   };
   // `Object.assign`, because spreading this many fields takes five times as long.
-  return Object.assign(docker, options, {
+  return Object.assign(docker, options, policiesOf(docker, options), {
     // The reverse proxy reaches services through the ingress network, like other connections from outside.
     usesIngress: docker.usesIngress || options.hostRoutes.length > 0,
     restart: { ...restart, maxDelayMs: Math.max(restart.delayMs, restartBackoffMs) },

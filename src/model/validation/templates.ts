@@ -40,7 +40,7 @@ export function validateTemplates(spec: ServiceSpec, present?: ServiceSpec): voi
   withErrorPrefix("expanding hostname failed", () => expandName(hostname, context));
   withErrorPrefix("expanding env failed", () => {
     // The variables of a compose service are not templates.
-    if (readService(spec).isCompose) return;
+    if (!readService(spec).expandsTemplates) return;
     for (const entry of env)
       withErrorPrefix(`expanding env ${goQuote(entry)}`, () => expand(entry));
   });

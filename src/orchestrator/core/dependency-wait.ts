@@ -32,8 +32,8 @@ const REPORTS_MS = 6_000;
 /** Why the next task of the slot must not start yet, for users. Null if it may. */
 export function dependencyWait(draft: ServiceDraft, key: string): string | null {
   const { view, service, nowMs } = draft;
-  const { isCompose, oneOff, startsAfter } = readService(service.spec);
-  if (!isCompose || oneOff !== null || startsAfter.length === 0) return null;
+  const { awaitsAtEachStart, oneOff, startsAfter } = readService(service.spec);
+  if (!awaitsAtEachStart || oneOff !== null || startsAfter.length === 0) return null;
   const slot = draft.slot(key);
   const waiting = wantedOf(slot).find(({ desiredState }) => desiredState === "ready");
   if (waiting !== undefined && elapsedMs(nowMs, waiting.createdAtMs) >= WAIT_MAX_MS) return null;

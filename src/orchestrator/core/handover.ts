@@ -131,7 +131,7 @@ export function awaitsItself(view: StateView, service: Service): boolean {
 
 /** The dependencies for which each start of a compose service waits (dependency-wait.ts). */
 function startingDependencies(view: StateView, dependent: Service): readonly Service[] {
-  if (!readService(dependent.spec).isCompose) return [];
+  if (!readService(dependent.spec).awaitsAtEachStart) return [];
   return startDependencies(view, dependent)
     .filter(({ service, condition }) => !isAvailable(view, service, condition))
     .map(({ service }) => service)
@@ -183,7 +183,7 @@ function ranBeside(task: Task, other: Task): boolean {
  */
 function awaitsSharer(view: StateView, task: Task, service: Service, volume: string): boolean {
   const former = view.table("services").get(task.serviceId);
-  if (!former?.startWait || former.pendingDelete || !readService(former.spec).isCompose)
+  if (!former?.startWait || former.pendingDelete || !readService(former.spec).changesWithProject)
     return false;
   const { id, spec, previousSpec, createdAtMs } = service;
   // Two database servers never share a volume, even if a stopped one has had it in its spec.

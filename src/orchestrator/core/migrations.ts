@@ -24,7 +24,7 @@ export function mayAwaitMigration(view: StateView, { spec }: Service, task: Task
   if (task.awaitsMigration) return true;
   // The task may itself be converting a kept volume, one whose tasks wait for its data.
   if (writableKeptVolumes(view, spec).length > 0)
-    return awaitsChecks || readService(spec).isCompose;
+    return awaitsChecks || readService(spec).keepsUnhealthy;
   // Or it may be waiting for another service of its project that does.
   return awaitsChecks && mayBeMigrating(view, stackOf(spec.Labels));
 }
@@ -36,7 +36,7 @@ export function mayAwaitMigration(view: StateView, { spec }: Service, task: Task
  */
 export function mayExcuseUnhealthy(view: StateView, task: Task): boolean {
   const service = view.table("services").get(task.serviceId);
-  if (service === undefined || !readService(service.spec).isCompose || !isProcessRunning(task))
+  if (service === undefined || !readService(service.spec).keepsUnhealthy || !isProcessRunning(task))
     return false;
   const releases = releasesOf(view, stackOf(service.spec.Labels));
   const last = releases.at(-1);

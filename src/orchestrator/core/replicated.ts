@@ -1,4 +1,4 @@
-import { keepsContainers } from "../../model/service/kept-containers.ts";
+import { readService } from "../../model/service/read-service.ts";
 import { replicasOf } from "../../model/service/replicas.ts";
 import { isStopped } from "../../model/service/stopping.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -23,7 +23,7 @@ export function planReplicas(draft: ServiceDraft): void {
     else dead.push(slot);
   }
   const replicas = replicasOf(draft.service);
-  const stopped = keepsContainers(draft.service.spec) ? dead : [];
+  const stopped = readService(draft.service.spec).keepsContainer ? dead : [];
   const refilled = fillSlots(draft, { occupied, stopped }, replicas - occupied.length);
   for (const slot of dead) if (!refilled.has(slot.slot)) removeSlot(draft, slot);
   if (occupied.length > replicas) removeExtra(draft, occupied, replicas);
@@ -31,7 +31,7 @@ export function planReplicas(draft: ServiceDraft): void {
 
 /** Whether `compose stop` has stopped the service. Its ended tasks stay, because they have the containers. */
 export function hasStoppedContainers({ service: { spec } }: ServiceDraft): boolean {
-  return isStopped(spec) && keepsContainers(spec);
+  return isStopped(spec) && readService(spec).keepsContainer;
 }
 
 /**

@@ -68,19 +68,11 @@ function restartsBefore(task: Task, slot: Slot, windowMs: number): number {
  */
 function shouldRestart(view: StateView, task: Task, slot: Slot): boolean {
   const policy = taskRestartPolicy(view, task);
-  if (policy.condition === "none") return !endedByItself(task) && outlivesHosts(view, task);
+  if (policy.condition === "none")
+    return !endedByItself(task) && readService(specOfTask(view, task)?.spec).outlivesHosts;
   if (policy.condition === "on-failure" && task.status.state === "complete") return false;
   if (!endedByItself(task) || policy.maxAttempts === 0) return true;
   return restartsBefore(task, slot, policy.windowMs) < policy.maxAttempts;
-}
-
-/**
- * Whether the task is replaced after the loss of its host despite `restart: "no"`. In a compose file,
- * that setting only covers exits of the program.
- */
-function outlivesHosts(view: StateView, task: Task): boolean {
-  const { isCompose, isJob } = readService(specOfTask(view, task)?.spec);
-  return isCompose && !isJob;
 }
 
 /**
@@ -167,7 +159,7 @@ export function createInSlot(
   const awaitedPorts = portsToAwait(draft, key, specVersion);
   const awaitedAnswers = answersToAwait(draft, key, specVersion);
   const isRollback =
-    readService(draft.service.spec).isCompose && isReturning(draft.view, draft.service);
+    readService(draft.service.spec).changesWithProject && isReturning(draft.view, draft.service);
   const task = draft.create({
     specVersion,
     slot: slot.slot,

@@ -55,7 +55,7 @@ function reasonsToWait(view: StateView, service: Service, nowMs: number): readon
 function dependenciesOfJobs(view: StateView, service: Service): readonly Dependency[] {
   // `runs` is the spec version that keeps running during the wait, or 0 if there is none.
   const isStarting = service.startWait?.runs === 0;
-  if (!readService(service.spec).isCompose || !isStarting) return [];
+  if (!readService(service.spec).awaitsAtEachStart || !isStarting) return [];
   const found = new Map<string, Dependency>();
   const waiting = new Set([service]);
   for (const other of waiting) {
@@ -84,7 +84,7 @@ function reasonToWait(
     // Wait for a missing service, because a client may be about to create it. A compose service does not
     // wait: a project's services are created together, so `down` has removed this one, or `--no-deps` has
     // left it out.
-    return optional || readService(spec).isCompose ? null : { text, isInVain: false };
+    return optional || readService(spec).changesWithProject ? null : { text, isInVain: false };
   }
   const shown = service.spec.Name;
   const never = neverMeets(service.spec, condition);
@@ -104,8 +104,7 @@ function reasonToWait(
  * an optional dependency one attempt, even if it is restarted forever.
  */
 function hasFailedToStart(view: StateView, service: Service, sinceMs: number): boolean {
-  const { isCompose, isJob } = readService(service.spec);
-  if (!isCompose || isJob) return false;
+  if (!readService(service.spec).getsOneAttempt) return false;
   const check = new DirtyCheck(view, service);
   const hasFailed = ({ status, desiredState, endedAtMs }: Task): boolean => {
     if (["failed", "rejected", "complete"].includes(status.state)) return endedAtMs >= sinceMs;

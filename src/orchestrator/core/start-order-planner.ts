@@ -66,7 +66,7 @@ export class StartOrderPlanner implements Planner {
     const reason = waitText(view, service, nowMs);
     if (reason !== null) return waitingPlan(view, service, { ...wait, reason }, nowMs);
     // A compose project needs no `SETTLE_MS`, because all its services change in one transaction.
-    const mayBeEarly = service.specVersion > 1 && !readService(service.spec).isCompose;
+    const mayBeEarly = service.specVersion > 1 && !readService(service.spec).changesWithProject;
     if (mayBeEarly && elapsedMs(nowMs, wait.sinceMs) < SETTLE_MS) {
       const plan = waitingPlan(view, service, { ...wait, reason: waitReason("settle", {}) }, nowMs);
       return { ...plan, wakeAtMs: wait.sinceMs + SETTLE_MS };
@@ -140,8 +140,8 @@ function withoutAddedReplicas(
   { id, spec }: Service,
   old: ServiceSpec,
 ): ServiceSpec {
-  const { isCompose, mode, replicas } = readService(spec);
-  if (!isCompose || mode !== "replicated") return spec;
+  const { changesWithProject, mode, replicas } = readService(spec);
+  if (!changesWithProject || mode !== "replicated") return spec;
   const wanted = view.tasksOfService(id).filter(task => isWanted(task.desiredState));
   const present = Math.max(readService(old).replicas, new Set(wanted.map(({ slot }) => slot)).size);
   return replicas > present ? withReplicas(spec, present) : spec;

@@ -50,13 +50,13 @@ export function stopsLater(view: StateView, service: Service, move: VolumeMove):
 /** Whether the task stays on its drained node for now, to finish its work or to serve its dependents. */
 export function outlastsDrain(view: StateView, service: Service, task: Task): boolean {
   if (nodeOf(view, task.nodeId)?.spec.Availability !== "drain") return false;
-  if (finishesInDrain(service) && mayHaveStarted(task)) return true;
+  if (readService(service.spec).finishesInDrain && mayHaveStarted(task)) return true;
   const runsHere = (other: Service): boolean =>
     runningTasks(view, other).some(({ nodeId }) => nodeId === task.nodeId);
   return (
     task.status.state === "running" &&
     (allDependents(view, service).some(runsHere) ||
-      runningStepsAfter(view, service).some(finishesInDrain))
+      runningStepsAfter(view, service).some(({ spec }) => readService(spec).finishesInDrain))
   );
 }
 
@@ -67,15 +67,6 @@ export function outlastsStop(view: StateView, service: Service): boolean {
     other =>
       isStopped(other.spec) && runsContinuously(other.spec) && runningTasks(view, other).length > 0,
   );
-}
-
-/**
- * Whether a drain lets the job finish. Only steps of compose projects may. Jobs of stacks are stopped as
- * in swarm mode, and so is `compose run`, which may be an open shell.
- */
-function finishesInDrain({ spec }: Service): boolean {
-  const { isCompose, oneOff } = readService(spec);
-  return isCompose && oneOff === null && declaredRole(spec) === "step";
 }
 
 /** Whether the service is a server or a worker. Jobs are waited for before the first service stops. */

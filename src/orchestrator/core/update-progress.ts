@@ -238,9 +238,9 @@ function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePol
     // Swarm mode counts every early exit as a failure. A compose service may be meant to do its work once and
     // exit with 0, so its exit counts only if it crashed, or if it is a server that should always run.
     const spec = draft.specOf(task.specVersion);
-    const { isCompose, startsFirst } = readService(spec);
+    const { mayFinish, startsFirst } = readService(spec);
     const isServer = startsFirst && lifetimeOf(spec) === "always";
-    const isFault = !isCompose || isServer || hasCrashed(draft.view, task);
+    const isFault = !mayFinish || isServer || hasCrashed(draft.view, task);
     return settled(runningSinceMs || endedAtMs, early && isFault ? "ended" : null);
   }
   if (runningSinceMs > 0) return settled(runningSinceMs, null);

@@ -129,7 +129,7 @@ export class DataNeeds {
   nodesOfProject(service: Mounting): readonly string[] {
     const view = this.#view;
     const projectOf = ({ spec }: Mounting): string =>
-      readService(spec).isCompose ? stackOf(spec.Labels) : "";
+      readService(spec).sharesProjectData ? stackOf(spec.Labels) : "";
     // The kept volumes that all replicas mount. Replicas with a volume each are meant to spread.
     const sharedBy = (other: Mounting): readonly string[] => {
       if (readService(other.spec).stateful) return [];

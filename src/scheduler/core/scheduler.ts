@@ -1,6 +1,5 @@
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { fixedHostname } from "../../model/service/container-hostname.ts";
-import { keepsContainers } from "../../model/service/kept-containers.ts";
 import { localMounts } from "../../model/service/local-volumes.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
@@ -325,7 +324,7 @@ class Pass {
     this.#hasAffinity = affinity !== null;
     const avoided = this.#tools.cluster.avoided(this.#view);
     const group: TaskGroup = { serviceId, demand, lastResorts: last, avoided, affinity };
-    const reusesContainers = keepsContainers(spec);
+    const reusesContainers = readService(spec).keepsContainer;
     const placeable = (tasks: Tasks): Tasks =>
       reusesContainers
         ? new Set([...tasks].filter(task => !awaitsContainer(this.#view, task)))

@@ -20,7 +20,7 @@ export function volumeSources(
   spec: NamedSpec,
   volume: string,
 ): readonly VolumeSource[] {
-  if (!readService(spec).isCompose) return [];
+  if (!readService(spec).sharesProjectData) return [];
   const sources = view
     .servicesMounting(volume)
     .slice(0, USERS_MAX)

@@ -174,10 +174,9 @@ function environment(
   container: ContainerSpec,
   context: GoStruct,
 ): readonly string[] {
-  const { isCompose } = readService(work.assigned.spec);
-  // Values from a compose file are literal. Only those of other services are Go templates.
+  const { expandsTemplates } = readService(work.assigned.spec);
   const own = (container.Env ?? []).map(entry =>
-    isCompose ? entry : expandTemplate(entry, context),
+    expandsTemplates ? expandTemplate(entry, context) : entry,
   );
   const { assignedGeneric } = work.assigned.task;
   return [

@@ -36,8 +36,8 @@ export function extraHosts({ assigned }: TaskWork): readonly HostEntry[] {
  * bind to such a name, and health checks connect to it.
  */
 export function ownNames({ assigned: { spec, task } }: TaskWork): readonly HostEntry[] {
-  const { isCompose, networks } = readService(spec);
-  if (!isCompose) return [];
+  const { resolvesOwnName, networks } = readService(spec);
+  if (!resolvesOwnName) return [];
   const addresses = new Map<string, string>();
   for (const { Target, Aliases } of networks) {
     const attachment = task.networks.find(({ networkId }) => networkId === Target);

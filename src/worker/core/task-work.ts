@@ -79,8 +79,11 @@ export function taskFiles(
  * because it must not reach a disk. So does a config inside another mount, where a copy could overwrite
  * data.
  */
-function asInline(file: TaskFile, { isCompose, container, mounts }: ServiceSettings): TaskFile {
-  if (!isCompose || container.ReadOnly) return file;
+function asInline(
+  file: TaskFile,
+  { ownsInlineFiles, container, mounts }: ServiceSettings,
+): TaskFile {
+  if (!ownsInlineFiles || container.ReadOnly) return file;
   const others = [...ENGINE_MOUNTS, ...mounts.map(({ Target = "" }) => Target)];
   const isInMount = others.some(target =>
     `${file.target}/`.startsWith(target.replace(/\/?$/, "/")),

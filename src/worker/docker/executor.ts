@@ -16,7 +16,6 @@ import {
 } from "../../model/service/engine-features.ts";
 import { isEngineVolumeName } from "../../model/service/image-volumes.ts";
 import { imagesOf } from "../../model/service/images.ts";
-import { keepsContainers } from "../../model/service/kept-containers.ts";
 import { isNeverPulled } from "../../model/service/never-pulled.ts";
 import type { CheckTarget } from "../../model/service/options/checks.ts";
 import { nameOnNode, withoutClusterDigests } from "../../model/service/options/cluster-image.ts";
@@ -439,7 +438,7 @@ export class DockerExecutor implements Executor {
       work.files.some(file => file.isCopied && file.target === target);
     // STORED(0.7): its containers mount all configs, and must still pass the check for adoption.
     const mounts = containerId === null ? written.filter(mount => !isCopied(mount)) : written;
-    const networks = keepsContainers(work.assigned.spec)
+    const networks = readService(work.assigned.spec).keepsContainer
       ? await withFirstNetworkByName(this.#engine.docker(signal), prepared)
       : prepared;
     const asked = await this.#logLimits.apply(
@@ -566,7 +565,7 @@ export class DockerExecutor implements Executor {
       await this.#copyToVolumes(work.assigned.task, signal);
     }
     await this.#projectFiles?.fill(await this.#withImageCopy(work, signal), signal);
-    if (readService(work.assigned.spec).isCompose)
+    if (readService(work.assigned.spec).ownsInlineFiles)
       await copyConfigs(this.#container(containerId, signal, START_TIMEOUT_MS), work.files);
     try {
       await this.#container(containerId, signal, START_TIMEOUT_MS).start();

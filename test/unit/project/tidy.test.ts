@@ -251,6 +251,17 @@ t.test("only readService reads the spec of a service", async t => {
   t.strictSame(found, [], "take it from readService (src/model/service/read-service.ts)");
 });
 
+t.test("planners and nodes apply named policies", async t => {
+  const core = /^src\/(orchestrator|allocator|scheduler|dispatcher|worker|images)\//;
+  t.strictSame(
+    product
+      .filter(({ path, text }) => core.test(path) && /\b(isCompose|COMPOSE_LABEL)\b/.test(text))
+      .map(({ path }) => path),
+    [],
+    "name the difference in src/model/service/policies.ts",
+  );
+});
+
 t.test("the picture in docs/architecture.md has every folder of src, and no other", async t => {
   const [picture = ""] =
     /^src\/\n[^`]*?^cli\//m.exec(readFileSync("docs/architecture.md", "utf8")) ?? [];

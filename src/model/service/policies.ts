@@ -1,0 +1,63 @@
+import type { DockerSettings } from "./docker-settings.ts";
+import type { OptionValues } from "./options/all-options.ts";
+
+/**
+ * The ways in which a service of a compose project differs from one of swarm mode. Planners and nodes ask
+ * for the policy that they apply, and never for `isCompose`. All are part of `readService`.
+ */
+export interface Policies {
+  /** A replica starts again in the container that it had (kept-containers.ts). */
+  readonly keepsContainer: boolean;
+  /** An unhealthy container keeps running, and the leader judges whether it fails an update. */
+  readonly keepsUnhealthy: boolean;
+  /** The node runs the health check of a starting container itself, to learn sooner that it passes. */
+  readonly checksHealthEarly: boolean;
+  /** A task that is not healthy gets connections while its service has no healthy one. */
+  readonly servesUnhealthy: boolean;
+  /** The values of variables are Go templates. */
+  readonly expandsTemplates: boolean;
+  /** A container may change the secrets and configs whose content is written in its compose file. */
+  readonly ownsInlineFiles: boolean;
+  /** In a container, the aliases of its service lead to that container. */
+  readonly resolvesOwnName: boolean;
+  /** Each start waits for the dependencies, and not only the first one of a version. */
+  readonly awaitsAtEachStart: boolean;
+  /** As a dependency that is optional, the service gets one attempt to start. */
+  readonly getsOneAttempt: boolean;
+  /** The service is created, changed and rolled back with the others of its project, in one transaction. */
+  readonly changesWithProject: boolean;
+  /** Its new volumes go where those of its project are, and the project's images may fill them. */
+  readonly sharesProjectData: boolean;
+  /** A task is replaced after the loss of its host, even if the restart policy allows no restart. */
+  readonly outlivesHosts: boolean;
+  /** An early exit with 0 need not fail an update, because the service may be meant to run once. */
+  readonly mayFinish: boolean;
+  /** A drain lets the job finish. Not a job of `compose run`, which may be an open shell. */
+  readonly finishesInDrain: boolean;
+  /** Managers remember its image for the time after its removal, as a host does after `compose down`. */
+  readonly remembersImage: boolean;
+}
+
+export function policiesOf(
+  { isJob }: DockerSettings,
+  { isCompose, schedule, oneOff }: OptionValues,
+): Policies {
+  const isDeclared = isCompose && oneOff === null;
+  return {
+    keepsContainer: isCompose && !isJob && schedule === null,
+    keepsUnhealthy: isCompose,
+    checksHealthEarly: isCompose,
+    servesUnhealthy: isCompose,
+    expandsTemplates: !isCompose,
+    ownsInlineFiles: isCompose,
+    resolvesOwnName: isCompose,
+    awaitsAtEachStart: isCompose,
+    getsOneAttempt: isCompose && !isJob,
+    changesWithProject: isCompose,
+    sharesProjectData: isCompose,
+    outlivesHosts: isCompose && !isJob,
+    mayFinish: isCompose,
+    finishesInDrain: isDeclared && isJob && schedule === null,
+    remembersImage: isDeclared,
+  };
+}
