@@ -1,7 +1,7 @@
 import { servicesOfStack } from "../../../control/core/lookup.ts";
-import { updateServiceChanges } from "../../../control/core/services/service-rows.ts";
+import { startChanges } from "../../../control/core/services/run-state.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { isStopped, started } from "../../../model/service/stopping.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import { EMPTY_PLAN, type Plan, type PlanContext } from "../../../model/state/planner.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { authorOf } from "../../../model/state/rows.ts";
@@ -39,11 +39,7 @@ export function planStarts(view: StateView, stack: string, { nowMs }: PlanContex
   const move = ended.find(({ stopped = [] }) => stopped.length > 0);
   if (move === undefined) return EMPTY_PLAN;
   const changes = stillStopped(view, move.stopped ?? []).flatMap(service =>
-    updateServiceChanges(
-      service,
-      { spec: started(service.spec), updateStatus: null },
-      { view, nowMs },
-    ),
+    startChanges(service, { view, nowMs }),
   );
   return { ...EMPTY_PLAN, changes: [...changes, patchMove(move, { stopped: [] })] };
 }

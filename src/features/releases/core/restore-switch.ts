@@ -1,7 +1,7 @@
 import { errorMessage, isSwarmError } from "../../../base/errors.ts";
 import { checkReferences } from "../../../control/core/conflicts/references.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
-import { updateServiceChanges } from "../../../control/core/services/service-rows.ts";
+import { stopChanges } from "../../../control/core/services/run-state.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { isUndone } from "../../../model/service/code.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -152,13 +152,7 @@ function stopServices({ view, stack, parts, nowMs }: OpenRestore): readonly Chan
     ...(isFirstStop || next.length > 0
       ? [patchMove(first, { ...withStopped(first, names), ...(isFirstStop && stopping) })]
       : []),
-    ...next.flatMap(service =>
-      updateServiceChanges(
-        service,
-        { spec: stopped(service.spec), updateStatus: null },
-        { view, nowMs },
-      ),
-    ),
+    ...next.flatMap(service => stopChanges(service, { view, nowMs })),
     ...others.filter(({ phase }) => phase === "copying").map(move => patchMove(move, stopping)),
   ];
 }

@@ -1,0 +1,27 @@
+import type { NamedSpec } from "../../../model/api/service-spec.ts";
+import { restarted } from "../../../model/service/kept-containers.ts";
+import { started, stopped } from "../../../model/service/stopping.ts";
+import type { Change } from "../../../model/state/change.ts";
+import type { Service } from "../../../model/state/rows.ts";
+import { type Moment, updateServiceChanges } from "./service-rows.ts";
+
+/** The changes that stop, start and restart a service. Its containers stay, and so does its definition. */
+
+export function stopChanges(service: Service, moment: Moment): readonly Change[] {
+  return updateServiceChanges(service, { spec: stopped(service.spec), updateStatus: null }, moment);
+}
+
+/** @param spec - a new spec to start with, as for scaling a stopped service. */
+export function startChanges(
+  service: Service,
+  moment: Moment,
+  spec: NamedSpec = service.spec,
+): readonly Change[] {
+  return updateServiceChanges(service, { spec: started(spec), updateStatus: null }, moment);
+}
+
+/** Starts all tasks again, one at a time. A job runs again. */
+export function restartChanges(service: Service, moment: Moment): readonly Change[] {
+  const update = { spec: restarted(service.spec), updateStatus: null };
+  return updateServiceChanges(service, update, moment);
+}
