@@ -39,11 +39,11 @@ export function addListCommands(group: Command, context: CliContext): void {
       (await load()).volumes(context, project(), services, flags),
     );
   group
-    .command("port <service> <port>")
-    .description("Show where a port of a service is published")
+    .command("port <service> [port]")
+    .description("Show where the ports of a service are published")
     .option("--index <n>", "the replica, if there are several")
-    .option("--protocol <protocol>", "tcp or udp", "tcp")
-    .action(async (service: string, target: string, flags: PortFlags) =>
+    .option("--protocol <protocol>", "tcp or udp. With a port, the default is tcp")
+    .action(async (service: string, target: string | undefined, flags: PortFlags) =>
       (await load()).port(context, project(), { service, target }, flags),
     );
   accepted(group.command("logs"), "--no-color")

@@ -40,7 +40,7 @@ export function publishersOf(
 }
 
 export interface PortFlags {
-  readonly protocol: string;
+  readonly protocol?: string;
   readonly index?: string;
 }
 
@@ -48,10 +48,11 @@ export interface PortFlags {
 export async function port(
   context: CliContext,
   project: ProjectFlags,
-  { service, target }: { readonly service: string; readonly target: string },
+  { service, target }: { readonly service: string; readonly target: string | undefined },
   flags: PortFlags,
 ): Promise<void> {
-  if (!/^\d{1,5}$/.test(target)) throw new CliError(`${target} is not a port number`, EXIT_USAGE);
+  if (target !== undefined && !/^\d{1,5}$/.test(target))
+    throw new CliError(`${target} is not a port number`, EXIT_USAGE);
   const deployed = await openDeployed(context, project, [service]);
   const [[task], services] = await Promise.all([
     containersOf(context, deployed, service, flags),
@@ -61,7 +62,13 @@ export async function port(
     .filter(({ ID }) => ID === task.ServiceID)
     .flatMap(own => publishersOf(own, task));
   const nameOf = ({ TargetPort, Protocol }: Publisher): string => `${TargetPort}/${Protocol}`;
-  const wanted = `${Number(target)}/${flags.protocol.toLowerCase()}`;
+  const protocol = flags.protocol?.toLowerCase();
+  if (target === undefined) {
+    for (const one of all.filter(({ Protocol }) => Protocol === (protocol ?? Protocol)))
+      context.out(`${nameOf(one)} -> ${addressOf(one)}\n`);
+    return;
+  }
+  const wanted = `${Number(target)}/${protocol ?? "tcp"}`;
   const found = all.find(publisher => nameOf(publisher) === wanted);
   if (found === undefined) {
     const others = [...new Set(all.map(nameOf))].join(", ") || "none";
@@ -69,5 +76,9 @@ export async function port(
       `${service} does not publish port ${wanted}. Its published ports: ${others}`,
     );
   }
-  context.out(`${found.URL}:${found.PublishedPort}\n`);
+  context.out(`${addressOf(found)}\n`);
+}
+
+function addressOf({ URL, PublishedPort }: Publisher): string {
+  return `${URL.includes(":") ? `[${URL}]` : URL}:${PublishedPort}`;
 }

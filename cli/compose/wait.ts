@@ -1,6 +1,6 @@
+import { readService } from "../../src/model/service/read-service.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { isTerminal } from "../../src/model/state/task-state.ts";
-import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, ExitCode } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
@@ -23,13 +23,12 @@ export async function wait(
   const { stack, chosen } = await openDeployed(context, project, names);
   const services = chosen.map(({ Name }) => Name);
   const read = (): Promise<readonly PlacedTask[]> => placedTasks(context, stack, services);
-  const open = new Set(
-    (await read()).flatMap(task => (isTerminal(task.Status.State) ? [] : task.ID)),
+  const byService = Map.groupBy(await read(), ({ service }) => service);
+  const present = chosen.flatMap(spec =>
+    presentTasks(byService.get(spec.Name) ?? [], readService(spec).isGlobal),
   );
-  if (open.size === 0)
-    throw new CliError(
-      `no container of ${names.join(", ")} runs. For exit codes, see: ${composeCommand(stack, "ps -a")}`,
-    );
+  const open = new Set(present.map(({ ID }) => ID));
+  if (open.size === 0) throw new CliError(`there is no container of ${names.join(", ")}`);
   let code = 0;
   await follow(context, { afterwards: "", timeout }, async () => {
     const tasks = (await read()).filter(({ ID }) => open.has(ID));
@@ -47,6 +46,16 @@ export async function wait(
   });
   if (downProject) await down(context, project, [], { removeOrphans: true, timeout });
   if (code !== 0) throw new ExitCode(code);
+}
+
+/** The tasks of a service that have not ended. If all have, the last one of each replica in the last run. */
+function presentTasks(tasks: readonly PlacedTask[], isGlobal: boolean): readonly PlacedTask[] {
+  const live = tasks.filter(({ Status }) => !isTerminal(Status.State));
+  if (live.length > 0) return live;
+  const byAge = tasks.toSorted((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
+  const lastRun = byAge.at(-1)?.JobIteration?.Index;
+  const ofRun = byAge.filter(({ JobIteration }) => JobIteration?.Index === lastRun);
+  return [...new Map(ofRun.map(task => [isGlobal ? task.NodeID : task.Slot, task])).values()];
 }
 
 /** A task that has never run, or whose end nobody has seen, must not count as a success. */

@@ -188,7 +188,41 @@ t.test("wait returns the exit code of the container that was running", async t =
   t.match(await wait(alive("web"), [ended("web", 7), successor]), { error: { exitCode: 7 } });
   t.match(await wait(alive("web"), [ended("web")]), { error: null, out: /status code 0/ });
   t.match((await wait(alive("web"), [])).error?.message, /exit code is unknown/);
-  t.match((await wait(ended("web"), [])).error?.message, /no container of web runs/);
+});
+
+t.test("wait returns the exit code of the last attempt of a job that has finished", async t => {
+  const attempt = (minute: number, code: number, more: object = {}) => ({
+    ...ended("migrate", code),
+    ID: `at ${minute}`,
+    CreatedAt: `2027-01-01T00:0${minute}:00Z`,
+    JobIteration: { Index: 2 },
+    ...more,
+  });
+  const wait = (...tasks: object[]) =>
+    compose(t, "compose wait migrate", undefined, { "GET /tasks": tasks });
+  const earlierRun = attempt(1, 5, { Slot: 2, JobIteration: { Index: 1 } });
+  t.hasStrict(await wait(attempt(3, 0), attempt(2, 7), earlierRun), {
+    error: null,
+    out: "migrate exited with status code 0\n",
+  });
+  t.match(await wait(attempt(3, 0), attempt(2, 7, { Slot: 2 })), { error: { exitCode: 7 } });
+  t.match((await wait()).error?.message, /no container of migrate/);
+});
+
+t.test("port without a port lists those of all protocols", async t => {
+  const Ports = [
+    { TargetPort: 80, PublishedPort: 8080, Protocol: "tcp" },
+    { TargetPort: 53, PublishedPort: 5353, Protocol: "udp" },
+  ];
+  const answers = {
+    "GET /tasks": [alive("web")],
+    "GET /services": [{ ID: WEB.Name, Spec: WEB, Endpoint: { Ports } }],
+  };
+  const port = async (words: string) =>
+    (await compose(t, `compose port ${words}`, undefined, answers)).out;
+  t.equal(await port("web"), "80/tcp -> 0.0.0.0:8080\n53/udp -> 0.0.0.0:5353\n");
+  t.equal(await port("--protocol UDP web"), "53/udp -> 0.0.0.0:5353\n");
+  t.equal(await port("web 80"), "0.0.0.0:8080\n");
 });
 
 t.test("--index is refused for a global service", async t => {
