@@ -22,8 +22,8 @@ interface HookDeps {
 
 /**
  * Runs the hooks of one task: the commands `post_start` and `pre_stop` of a compose file, in its container.
- * A failed hook is reported, and stops no container: it may only have failed because its work was done at
- * an earlier start.
+ * Outside a release, a failed hook is only reported: it may have failed because its work was done at an
+ * earlier start.
  */
 export class TaskHooks {
   readonly #hooks: Hooks;

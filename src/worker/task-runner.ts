@@ -22,7 +22,7 @@ import {
   type FoundContainer,
 } from "./core/container-view.ts";
 import { laterStatus } from "./core/reconcile.ts";
-import { type PortWaiter, withAwaitedPorts } from "./core/start-up.ts";
+import { mayCheckEarly, type PortWaiter, withAwaitedPorts } from "./core/start-up.ts";
 import {
   type Decision,
   decide,
@@ -438,9 +438,11 @@ export class TaskRunner implements Partner {
   }
 
   #portWaiter(): PortWaiter {
-    const { clientWait } = this.#record.assigned.task;
-    if (closedPorts(clientWait, this.#listening.ports).length > 0) return "clients";
-    return this.#awaitedPorts().length > 0 ? "update" : "nobody";
+    const { assigned, status } = this.#record;
+    if (closedPorts(assigned.task.clientWait, this.#listening.ports).length > 0) return "clients";
+    // Also without former ports, because the next task gets those that this one has when it is healthy.
+    const hasDependents = assigned.formerPorts !== undefined && status.state === "starting";
+    return hasDependents || this.#awaitedPorts().length > 0 ? "start" : "nobody";
   }
 
   /** The ports that must open before the task is ready. None once it runs: it may then close them. */
@@ -470,7 +472,8 @@ export class TaskRunner implements Partner {
     else if (container?.phase === "running" && status.pid === 0) this.#hooks.started(container.id);
     const checksHealthEarly =
       !isStopping && status.state === "starting" && readService(assigned.spec).checksHealthEarly;
-    if (!checksHealthEarly) this.#health.follow(null);
+    if (!checksHealthEarly || !mayCheckEarly(assigned.formerPorts, this.#listening.ports))
+      this.#health.follow(null);
     else if (container !== null) this.#health.follow(container);
     if (isStopping) this.#checks.follow(0);
     else if (container?.phase === "running") {
@@ -521,6 +524,7 @@ export class TaskRunner implements Partner {
         .filter(addr => addr !== ""),
       checks: this.#sites.applyTo(this.#ownChecks()),
       isInHook: this.#hooks.isRunning,
+      failedHook: assigned.mustPassHooks ? this.#hooks.failure : null,
       keepsUnhealthy: readService(assigned.spec).keepsUnhealthy,
       stopReason,
       failure: this.#failure,

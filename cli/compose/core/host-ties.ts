@@ -1,4 +1,4 @@
-import { isOfTheSystem, isOnAllHosts } from "../../../src/model/service/host-paths.ts";
+import { isOfTheSystem, isOnAllHosts, locatesData } from "../../../src/model/service/host-paths.ts";
 import { isEngineSocket } from "../../../src/model/service/host-power.ts";
 import { mainServiceOf } from "../../compose-file/core/companions.ts";
 import { dictOf } from "../../compose-file/core/dict.ts";
@@ -79,14 +79,14 @@ export function hostTies(file: ComposeFile, differ: Differ): HostTies {
     if (why === null || isGlobal(serviceOf(dictOf(file.services[main])))) continue;
     if (main === name) tied.set(name, why);
     else if (!tied.has(main)) tied.set(main, `runs with ${name}, which ${why}`);
-    for (const path of hostPathsOf(file, service)) if (!isOfTheSystem(path)) hostPaths.add(path);
+    for (const path of hostPathsOf(file, service)) if (locatesData(path)) hostPaths.add(path);
   }
   // The cluster creates a path with data once. If it is missing later, a disk is not mounted.
   const created = (mount: ServiceVolume): ServiceVolume => {
     const { type, source = "", bind } = mount;
     if (type !== "bind") return mount;
-    const mayCreate =
-      bind?.create_host_path === true && !hostPaths.has(source) && !source.endsWith(".sock");
+    const isOfProject = hostPaths.has(source) && !isOfTheSystem(source);
+    const mayCreate = bind?.create_host_path === true && !isOfProject && !source.endsWith(".sock");
     return {
       ...mount,
       bind: { ...bind, create_host_path: mayCreate || isOnAllHosts(source) },

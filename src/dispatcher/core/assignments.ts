@@ -13,6 +13,7 @@ import type { Release } from "../../model/state/release-rows.ts";
 import type { Config, Secret, Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { startTerms } from "./start-terms.ts";
 
 /** A node's assignments are the tasks that it must run, and their dependencies: secrets and configs. */
 
@@ -206,6 +207,7 @@ export class NodeAssignments {
           ...withTaskDefaults(view, task, withHostname(spec.spec)),
           ...(containerName !== undefined && { containerName }),
           ...(isReplaced(view, task, spec.spec) && { isReplaced: true }),
+          ...startTerms(view, task, spec.spec),
         };
         taskChanges.push({ action: "update", kind: "task", item });
       }

@@ -21,6 +21,13 @@ export interface AssignedTask {
    * not run then.
    */
   readonly isReplaced?: true;
+  /**
+   * Set if other services wait for the task to be healthy: the TCP ports on which earlier tasks of its
+   * service have listened. The node checks its health early only once it listens on all of them.
+   */
+  readonly formerPorts?: readonly number[];
+  /** Set if the task is of a release that is being deployed. A failed `post_start` hook then fails it. */
+  readonly mustPassHooks?: true;
 }
 
 export type DependencyKind = "secret" | "config";

@@ -5,7 +5,7 @@ import type { ServiceSettings } from "./read-service.ts";
 /**
  * Features of containers that older Docker Engines ignore without an error, so that the task would
  * see other files. Other missing features do no harm: without `StartInterval` a task's health is
- * checked later, and without `CreateMountpoint` the Engine reports the missing folder.
+ * checked later, and the node itself does the work of `CreateMountpoint`.
  */
 export interface EngineFeature {
   /** The name in the command line. */
@@ -19,6 +19,8 @@ interface MountFeature extends EngineFeature {
 }
 
 export const VOLUME_SUBPATH: EngineFeature = { name: "a volume's subpath", since: 26 };
+
+export const CREATE_MOUNTPOINT: EngineFeature = { name: "create_host_path", since: 23 };
 
 const MOUNT_FEATURES: readonly MountFeature[] = [
   {

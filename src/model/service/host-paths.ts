@@ -33,6 +33,9 @@ const SHARED_ROOTS = /^\/(?:home|media|mnt|opt|root|srv)$/;
 const DATA_IN_THE_SYSTEM =
   /^\/(?:var\/lib\/docker\/volumes|run\/media|usr\/src)\/(?!linux|kernels|.*\.sock(?:et)?$)/;
 
+/** The mode with which Docker Engine creates the missing source of a bind mount. */
+export const BIND_SOURCE_MODE = 0o755;
+
 /** Whether `path` is `directory`, or lies below it. */
 export function isInside(directory: string, path: string): boolean {
   return directory === "/" || `${path}/`.startsWith(`${directory}/`);
@@ -50,6 +53,11 @@ export function isOnAllHosts(path: string): boolean {
 /** Whether the path belongs to the system, and not to a project. */
 export function isOfTheSystem(path: string): boolean {
   return !mayHaveData(path) || SHARED_ROOTS.test(path) || DATA_IN_THE_SYSTEM.test(path);
+}
+
+/** Whether the host that has files in the path is the one with a project's data. */
+export function locatesData(path: string): boolean {
+  return mayHaveData(path) && !SHARED_ROOTS.test(path);
 }
 
 /** Whether users would miss what a service writes to the path. */

@@ -449,9 +449,7 @@ export interface TaskStatus {
   readonly hasFailedInit?: true;
   /** The node has stopped the task before it counted as running. Its container may have files. */
   readonly wasStarting?: true;
-  /**
-   * The error of a failed hook, such as `post_start`. The task runs or stops as if the hook had succeeded.
-   */
+  /** The error of a failed hook, such as `post_start`. It fails the task only in a release. */
   readonly hookFailure?: string;
   /** For a rejected task: whether the disk of its node was full. Read it with `failedOnFullDisk`. */
   readonly isDiskFull?: boolean;

@@ -52,14 +52,14 @@ export function portsInTable(protocol: Protocol, table: string): readonly number
     .map(([, , port = ""]) => Number.parseInt(port, 16));
 }
 
-/** Who waits for a port of a task to open: clients whose connections are held back, an update, or nobody. */
-export type PortWaiter = "clients" | "update" | "nobody";
+/** Who waits for a port of a task to open: clients whose connections are held back, its start, or nobody. */
+export type PortWaiter = "clients" | "start" | "nobody";
 
 /**
  * Delay until the ports are polled again. Each poll walks all sockets of the host, so the delay grows with
  * `watchedMs`, the time since polling began. The first case that applies decides:
  * - Clients wait, for at most `CLIENT_WAIT_MS`: from 0.1 s to 1 s.
- * - An update waits, or clients still do: it doubles up to 1 s.
+ * - Its start waits, or clients still do: it doubles up to 1 s.
  * - A declared port is still closed during the start-up: it doubles up to 1 s or 1/30 of `watchedMs`.
  * - Otherwise it doubles up to 10 minutes.
  */
@@ -85,6 +85,19 @@ export function nextReadingMs(
   if (lacksPort && awaitsListening(service) && watchedMs < START_UP_MAX_MS)
     return Math.min(doubledMs, Math.max(START_UP_READING_MS, CLOSED_PORT_SHARE * watchedMs));
   return Math.min(doubledMs, LATE_READING_MS);
+}
+
+/**
+ * Whether the health of a task may be checked before the Engine does it. A program may pass its check before
+ * it has opened its last port, and compose files rely on the Engine's interval to cover that time. If there
+ * are no `former` ports, or one of them never opens, the Engine's check decides.
+ */
+export function mayCheckEarly(
+  former: readonly number[] | undefined,
+  listening: readonly number[] | null,
+): boolean {
+  if (former === undefined) return true;
+  return former.length > 0 && former.every(port => listening?.includes(port));
 }
 
 /** Marks the task as not ready while an awaited port is closed. `listening` is null until it is known. */

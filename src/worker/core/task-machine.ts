@@ -66,7 +66,7 @@ export interface StepFailure {
 }
 
 /** Why swarmd stops the container. It is saved before the stop. */
-export type StopReason = "shutdown" | "unhealthy" | "disconnected" | "damaged";
+export type StopReason = "shutdown" | "unhealthy" | "disconnected" | "damaged" | "hook";
 
 export interface MachineInput {
   readonly goal: Goal;
@@ -82,6 +82,8 @@ export interface MachineInput {
   readonly checks: CheckStatus;
   /** The `post_start` hook is running. Until it ends, the container does not count as started. */
   readonly isInHook?: boolean;
+  /** The error of a `post_start` hook that the task must pass. */
+  readonly failedHook?: string | null;
   /** A failing health check makes the task not ready, and does not stop it. */
   readonly keepsUnhealthy?: boolean;
   readonly stopReason: StopReason | null;
@@ -335,7 +337,7 @@ function start(input: MachineInput): Decision {
   }
   if (container.phase !== "running") return ended(input, container);
   const reason = reasonToStop(input, container);
-  if (reason !== null) return stop(input, reason);
+  if (reason !== null || input.failedHook) return stop(input, reason ?? "hook");
   if (input.isInHook)
     return awaitReady({
       ...input,
@@ -480,6 +482,7 @@ function finish(input: MachineInput, container: ContainerView): Decision {
 
 function exitCause(input: MachineInput, container: ContainerView): string | null {
   if (input.stopReason === "disconnected") return DISCONNECTED_TEXT;
+  if (input.stopReason === "hook") return input.failedHook ?? "its post_start hook failed";
   if (input.stopReason === "unhealthy")
     return input.checks.isLive ? UNHEALTHY_TEXT : input.checks.why;
   if (container.error !== "") return container.error;

@@ -36,7 +36,11 @@ export interface InspectAnswer {
     readonly Labels: Readonly<Record<string, string>> | null;
     readonly Tty: boolean;
     readonly Healthcheck?:
-      | { readonly Retries?: number | undefined; readonly Test?: readonly string[] | undefined }
+      | {
+          readonly Retries?: number | undefined;
+          readonly Timeout?: number | undefined;
+          readonly Test?: readonly string[] | undefined;
+        }
       | null
       | undefined;
     readonly Shell?: readonly string[] | null;

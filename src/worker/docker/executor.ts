@@ -73,6 +73,7 @@ import {
   separatesFiles,
   type VolumeAnswer,
 } from "./answers.ts";
+import { createBindSources } from "./bind-sources.ts";
 import { readContainerLogs } from "./container-logs.ts";
 import {
   connectNetworks,
@@ -445,6 +446,7 @@ export class DockerExecutor implements Executor {
       containerConfig(await this.#withImageCopy(work, signal), mounts, networks),
       logLimitBytes,
     );
+    await createBindSources(this.#engine, task.serviceName, asked, signal);
     const volumeNotes = await this.#volumeNotes(asked, task, signal);
     // `prepare` creates missing volumes. So it runs after `#volumeNotes`, which would not notice a lost
     // one.
@@ -581,7 +583,7 @@ export class DockerExecutor implements Executor {
 
   async passesHealthCheck(containerId: string, signal: AbortSignal): Promise<boolean> {
     const container = await this.#inspect(containerId, signal);
-    return container !== null && passesHealthCheck(this.#engine, container, signal);
+    return container !== null && passesHealthCheck(this.#engine, this.#clock, container, signal);
   }
 
   runHook(containerId: string, hook: Hook, signal: AbortSignal): Promise<string | null> {

@@ -1,8 +1,14 @@
+import type { Clock } from "../../base/clock.ts";
+import { withDeadline } from "../../base/deadline.ts";
+import { NS_PER_MS } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { execFailure } from "../../engine/exec.ts";
 import { isDatabaseDirectory } from "../../model/service/database-servers.ts";
 import type { InspectAnswer } from "./answers.ts";
 import { listeningPorts } from "./processes.ts";
+
+/** The Engine's default for the `timeout` of a health check. */
+const CHECK_TIMEOUT_MS = 30_000;
 
 /**
  * The entrypoint of a database fills a new volume with a temporary server, which passes checks such as
@@ -16,9 +22,13 @@ async function mayBeInitializing({ State, Config, Mounts = [] }: InspectAnswer):
   return hasData && isServer && (await listeningPorts(State.Pid, "tcp")).length === 0;
 }
 
-/** Runs the container's health check once, as the Engine would. */
+/**
+ * Runs the container's health check once, as the Engine would. Throws after its `timeout`. The check then
+ * keeps running, because an exec cannot be killed, so the caller must not begin another one.
+ */
 export async function passesHealthCheck(
   engine: DockerEngine,
+  clock: Clock,
   container: InspectAnswer,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -28,5 +38,9 @@ export async function passesHealthCheck(
   const Cmd = kind === "CMD-SHELL" ? [...(Shell ?? ["/bin/sh", "-c"]), ...words] : words;
   const options = { Cmd, AttachStdout: true, AttachStderr: true };
   const deps = { engine, engineSocket: engine.socketPath };
-  return (await execFailure(deps, container.Id, options, signal)) === null;
+  const limitMs = (Healthcheck?.Timeout ?? 0) / NS_PER_MS || CHECK_TIMEOUT_MS;
+  const failure = await withDeadline(clock, "the health check", limitMs, signal, inner =>
+    execFailure(deps, container.Id, options, inner),
+  );
+  return failure === null;
 }

@@ -129,6 +129,17 @@ const RELEASES: readonly Accepted[] = [
     },
   },
   {
+    difference: "If a `post_start` hook fails in a release, its container is stopped.",
+    reason: "A version that is only partly set up must not get the visitors.",
+    endsHistory: true,
+    covers: ({ definition, step, steps }) =>
+      "post_start" in definition &&
+      steps.length === 1 &&
+      step.compose["command exit code"] === "1" &&
+      step.swarmd["command exit code"] === "1" &&
+      step.output.includes("post_start hook failed"),
+  },
+  {
     difference:
       "`scale` changes the number of replicas of the named services, and nothing else. If their definition has changed, it also tells you to run `up`.",
     reason: "Other changes go through a release, which can be rolled back.",
@@ -400,6 +411,14 @@ const COMMANDS: readonly Accepted[] = [
     reason: "They assume one machine, or swarmd has another command for the purpose.",
     endsHistory: true,
     covers: e => /--service-ports/.test(e.step.command) && isRefusal(e, /swarmd has no `compose /),
+  },
+  {
+    difference: "`wait` returns the exit code of a container that has already exited.",
+    reason: "`docker compose` does that too since version 5.6.",
+    covers: ({ kind, step, swarmd }) =>
+      kind === "exit" &&
+      /^compose wait \w+$/.test(step.command) &&
+      step.output.includes(`exited with status code ${swarmd}`),
   },
   {
     difference: "`start` fails for a named service that is not deployed.",

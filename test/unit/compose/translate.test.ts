@@ -321,6 +321,14 @@ t.test("services that mean this host stay on one", async t => {
   );
 });
 
+t.test("a removable disk decides the host, and a directory of the system does not", async t => {
+  const { request } = await translated(
+    t,
+    `services: {db: {image: a, volumes: ["/run/media/disk/db:/db", "/home:/home", "/tmp:/t"]}}`,
+  );
+  t.strictSame(request.HostPaths, ["/run/media/disk/db"]);
+});
+
 t.test("ports without an address get that of their network", async t => {
   const { spec, notes } = await translated(
     t,

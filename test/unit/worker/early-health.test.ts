@@ -1,5 +1,6 @@
 import t from "tap";
 import { startedNode } from "../../support/sim-node.ts";
+import { assign, aTask } from "../../support/tasks.ts";
 import { elapse } from "../../support/virtual-run.ts";
 
 async function starting(
@@ -37,3 +38,39 @@ t.test("as in swarm mode, other services wait for the Engine", async t => {
   const node = await starting({});
   t.equal(node.executor.earlyChecks, 0);
 });
+
+/** A broker whose check passes at once. It opens one port after 1 s, and another after 15 s. */
+async function broker(formerPorts: readonly number[]) {
+  const node = await startedNode();
+  node.behaviours["broker"] = {
+    health: { becomes: "healthy", afterMs: 30_000 },
+    listensAfterMs: { 4369: 1_000, 5672: 15_000 },
+  };
+  const task = aTask({ id: "a", container: { Image: "broker" }, spec: { Labels: COMPOSE } });
+  await node.apply([assign({ ...task, formerPorts })]);
+  await node.until(() => Boolean(node.statuses.get("a")?.pid), "its start");
+  node.executor.passing.add(node.statuses.get("a")?.containerId ?? "");
+  const states: unknown[] = [];
+  for (const ms of [14_000, 3_000, 12_000, 2_000]) {
+    await elapse(node.clock, ms);
+    states.push(node.statuses.get("a")?.state);
+  }
+  return { states, listening: node.statuses.get("a")?.listening };
+}
+
+t.test("a task with dependents is checked early once it listens on its former ports", async t => {
+  const { states } = await broker([4369, 5672]);
+  t.strictSame(states, ["starting", "running", "running", "running"]);
+});
+
+for (const [what, ports] of [
+  ["without former ports", []],
+  ["if a former port was random, or is removed", [4369, 5672, 41_873]],
+] as const) {
+  t.test(`the Engine's check releases dependents ${what}`, async t => {
+    t.strictSame(await broker(ports), {
+      states: ["starting", "starting", "starting", "running"],
+      listening: [4369, 5672],
+    });
+  });
+}

@@ -42,6 +42,17 @@ t.test("after a failed post_start, the container runs and later hooks do not", a
   t.strictSame(node.executor.hooks, ["3"]);
 });
 
+t.test("in a release, a failed post_start fails the task before it runs", async t => {
+  const node = await startedNode();
+  const inRelease = (id: string, command: string) =>
+    assign({ ...aTask({ ...withHooks({ post_start: [command] }), id }), mustPassHooks: true });
+  await node.apply([inRelease("a", "3"), inRelease("b", "0")]);
+  t.match((await node.reaches("a", "failed")).err, /its post_start hook failed: exit code 3$/);
+  await node.reaches("b", "running");
+  t.strictSame(node.executor.runningTasks(), ["b"]);
+  t.notMatch(node.history.join(), /a running/);
+});
+
 t.test("a post_start that never ends does not delay the stop", async t => {
   const node = await startedNode();
   const task = withHooks({ post_start: ["0 99999999"] });

@@ -1,0 +1,47 @@
+import { mkdir, stat } from "node:fs/promises";
+import { orMissing, SwarmError } from "../../base/errors.ts";
+import type { DockerEngine } from "../../engine/docker-engine.ts";
+import { CREATE_MOUNTPOINT, hasFeature } from "../../model/service/engine-features.ts";
+import { BIND_SOURCE_MODE, mayHaveData } from "../../model/service/host-paths.ts";
+import { cleanPath } from "../../model/text/clean-path.ts";
+import { type ContainerCreateBody, SERVICE_NAME_LABEL } from "../core/container-config.ts";
+
+/**
+ * Creates the missing sources of bind mounts with `CreateMountpoint`, which older Engines ignore. On every
+ * Engine, it refuses a path to which the service has written on this host: its disk may not be mounted.
+ */
+export async function createBindSources(
+  engine: DockerEngine,
+  service: string,
+  { HostConfig }: Pick<ContainerCreateBody, "HostConfig">,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { Type, Source = "", BindOptions } of HostConfig.Mounts ?? []) {
+    if (Type !== "bind" || !BindOptions?.CreateMountpoint) continue;
+    if ((await orMissing(stat(Source))) !== null) continue;
+    if (mayHaveData(Source) && (await wasWritten(engine, service, Source, signal))) {
+      throw new SwarmError(
+        "not_found",
+        `bind source path does not exist: ${Source}. The service has had data there: ` +
+          "mount its disk, or create the directory to start without that data",
+      );
+    }
+    // A newer Engine does it, because it knows the owner that its user namespace needs.
+    if (!hasFeature(await engine.release(signal), CREATE_MOUNTPOINT))
+      await mkdir(Source, { recursive: true, mode: BIND_SOURCE_MODE });
+  }
+}
+
+async function wasWritten(
+  engine: DockerEngine,
+  service: string,
+  path: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const filters = { label: [`${SERVICE_NAME_LABEL}=${service}`] };
+  const containers = await engine.docker(signal).listContainers({ all: true, filters });
+  return containers.some(
+    ({ State, Mounts }) =>
+      State !== "created" && Mounts.some(({ Source, RW }) => RW && Source === cleanPath(path)),
+  );
+}

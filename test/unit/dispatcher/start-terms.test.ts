@@ -1,0 +1,56 @@
+import t from "tap";
+import { startTerms } from "../../../src/dispatcher/core/start-terms.ts";
+import { HOOKS_LABEL } from "../../../src/model/service/options/hooks.ts";
+import { isWanted } from "../../../src/model/state/task-state.ts";
+import { specOfTask } from "../../../src/model/state/view.ts";
+import { ProjectCluster } from "../../support/project-cluster.ts";
+
+/** The terms that the next new task of the service gets. */
+function nextTerms(cluster: ProjectCluster, name: string) {
+  const { view } = cluster.store;
+  for (let second = 0; second < 60; second += 1) {
+    cluster.settle();
+    const task = view
+      .tasksOfService(view.serviceByName(`shop_${name}`)?.id ?? "")
+      .find(({ runningSinceMs, desiredState }) => runningSinceMs === 0 && isWanted(desiredState));
+    if (task !== undefined) return startTerms(view, task, specOfTask(view, task)?.spec ?? {});
+    cluster.pass(1);
+  }
+  throw new Error(`${name} gets no new task`);
+}
+
+t.test("a task that others await as healthy gets the ports of all earlier tasks", async t => {
+  const cluster = new ProjectCluster();
+  cluster.listening.set("broker:1", [4369, 5672]).set("broker:2", [4369]).set("cache:1", [6379]);
+  const up = (version: number) =>
+    cluster.up({
+      broker: { image: `broker:${version}`, labels: { "swarmd.ready": "tcp://:4369" } },
+      cache: { image: `cache:${version}` },
+      web: { after: "broker:healthy,cache" },
+    });
+  await up(1);
+  t.strictSame(nextTerms(cluster, "broker"), { formerPorts: [] });
+  cluster.pass();
+  await up(2);
+  t.strictSame(nextTerms(cluster, "cache"), {}, "nothing waits for its health");
+  cluster.pass();
+  await up(3);
+  t.strictSame(nextTerms(cluster, "broker").formerPorts?.toSorted(), [4369, 5672]);
+});
+
+t.test("only the tasks of a new release must pass their post_start hook", async t => {
+  const cluster = new ProjectCluster();
+  const hook = { Cmd: ["true"], Env: [], User: "", WorkingDir: "", Privileged: false };
+  const labels = { [HOOKS_LABEL]: JSON.stringify({ post_start: [hook] }) };
+  for (const image of ["app:1", "app:2"]) {
+    await cluster.up({ web: { image, labels } });
+    t.strictSame(nextTerms(cluster, "web"), { mustPassHooks: true });
+    cluster.pass();
+  }
+  cluster.crashing.add("app:2");
+  t.strictSame(nextTerms(cluster, "web"), {}, "after a crash");
+  cluster.crashing.clear();
+  cluster.pass();
+  await cluster.rollBack();
+  t.strictSame(nextTerms(cluster, "web"), {}, "in a rollback");
+});
