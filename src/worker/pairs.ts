@@ -2,7 +2,7 @@ import { withSignal } from "../base/async.ts";
 import { readService } from "../model/service/read-service.ts";
 import type { Task } from "../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../model/state/task-state.ts";
-import { waitsText } from "../model/state/wait-reasons.ts";
+import { mainWait, textOf } from "../model/state/wait-reasons.ts";
 import type { MainTask } from "./core/companion-machine.ts";
 import type { TaskRecord } from "./local-store.ts";
 
@@ -61,12 +61,15 @@ export class TaskPairs {
       // A missing main task may still arrive. If the companion has already started, the main task is gone.
       const hasStarted = compareTaskStates(status.state, "starting") >= 0;
       const serviceName = readService(spec).main ?? "";
-      return { phase: hasStarted ? "ends" : "waits", waitsText: waitsText({ serviceName, slot }) };
+      return {
+        phase: hasStarted ? "ends" : "waits",
+        waitsText: textOf(mainWait({ serviceName, slot })),
+      };
     }
     const isEnding = this.#stoppingMains.has(mainTaskId) || isTerminal(main.record.status.state);
     const livePhase = main.pid > 0 ? "runs" : "waits";
     const phase = isEnding ? "ends" : livePhase;
-    return { phase, waitsText: waitsText(main.record.assigned.task) };
+    return { phase, waitsText: textOf(mainWait(main.record.assigned.task)) };
   }
 
   /** The main task of a companion, or the task that a one-off job joins, while it runs. */

@@ -3,7 +3,7 @@ import { isScheduled } from "../../src/model/service/schedule-state.ts";
 import type { Task } from "../../src/model/state/rows.ts";
 import { isWanted } from "../../src/model/state/task-state.ts";
 import { isUnderWay } from "../../src/model/volumes/moves.ts";
-import { waitText } from "../../src/orchestrator/core/start-conditions.ts";
+import { waitText } from "../../src/orchestrator/core/dependency-wait.ts";
 import type { Chance } from "./chance.ts";
 import type { Clients } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";

@@ -5,6 +5,8 @@ interface WaitReason {
   readonly text: string;
   readonly meaning: string;
   readonly remedy: string;
+  /** The wait is a normal step of a start, and not a problem. */
+  readonly isRoutine?: true;
 }
 
 /**
@@ -150,6 +152,30 @@ const WAIT_REASONS = {
     meaning: "One of the two services has the label `swarmd.apart`.",
     remedy: "Use fewer replicas, add nodes, or add `:soft`.",
   },
+  delay: {
+    text: "waits for its restart delay",
+    meaning: "The task before it has ended. The delay grows if tasks keep failing.",
+    remedy: "See the error of that task.",
+    isRoutine: true,
+  },
+  unprepared: {
+    text: "waits until its node has prepared it",
+    meaning: "Only then is it known whether the services run that it starts after.",
+    remedy: "None: the wait ends by itself.",
+    isRoutine: true,
+  },
+  predecessor: {
+    text: "waits for the old task of its replica to stop",
+    meaning: "The old container has its grace period, or its node does not answer.",
+    remedy: "Let the program end at its stop signal, or check that node.",
+    isRoutine: true,
+  },
+  client: {
+    text: "waits for its command to attach",
+    meaning: "`swarmd compose run` starts the container when it can show the output.",
+    remedy: "None: without its command, the task is removed after an hour.",
+    isRoutine: true,
+  },
   main: {
     text: "waits for {task} to run",
     meaning: "A companion starts after the task that it accompanies.",
@@ -199,17 +225,40 @@ type ValuesIn<Text extends string> = Text extends `${string}{${infer Name}}${inf
   ? Name | ValuesIn<Rest>
   : never;
 
+type WaitCode = keyof Reasons;
+type ValuesOf<K extends WaitCode> = Readonly<Record<ValuesIn<Reasons[K]["text"]>, string | number>>;
+
+/** A reason with its values. */
+export interface Wait {
+  readonly code: WaitCode;
+  readonly values: Readonly<Record<string, string | number>>;
+  /** When to look again, even if the state has not changed. Infinity: never. */
+  readonly wakeAtMs: number;
+}
+
+export function waitOf<K extends WaitCode>(
+  code: K,
+  values: ValuesOf<K>,
+  wakeAtMs = Infinity,
+): Wait {
+  return { code, values, wakeAtMs };
+}
+
+export function textOf({ code, values }: Wait): string {
+  return WAIT_REASONS[code].text.replace(/\{(\w+)\}/g, (_, name: string) => String(values[name]));
+}
+
 /** The text of a reason, with these values. */
-export function waitReason<K extends keyof Reasons>(
-  reason: K,
-  values: Readonly<Record<ValuesIn<Reasons[K]["text"]>, string | number>>,
-): string {
-  const known: Readonly<Record<string, string | number>> = values;
-  return WAIT_REASONS[reason].text.replace(/\{(\w+)\}/g, (_, name: string) => String(known[name]));
+export function waitReason<K extends WaitCode>(code: K, values: ValuesOf<K>): string {
+  return textOf(waitOf(code, values));
+}
+
+export function isRoutine({ code }: Wait): boolean {
+  return "isRoutine" in WAIT_REASONS[code];
 }
 
 /** Whether the text begins like this reason, up to its first value. */
-export function isWaitReason(reason: keyof Reasons, text: string): boolean {
+export function isWaitReason(reason: WaitCode, text: string): boolean {
   return text.startsWith(WAIT_REASONS[reason].text.replace(/\{.*/, ""));
 }
 
@@ -232,6 +281,6 @@ export function waitReasonRows(): readonly string[] {
 }
 
 /** Why a companion (a sidecar) does not run yet. The argument is the main task, for which it waits. */
-export function waitsText({ serviceName, slot }: Pick<Task, "serviceName" | "slot">): string {
-  return waitReason("main", { task: slot === 0 ? serviceName : `${serviceName}.${slot}` });
+export function mainWait({ serviceName, slot }: Pick<Task, "serviceName" | "slot">): Wait {
+  return waitOf("main", { task: slot === 0 ? serviceName : `${serviceName}.${slot}` });
 }

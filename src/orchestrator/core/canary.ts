@@ -7,8 +7,8 @@ import { DirtyCheck } from "./dirty.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { HeldVersions } from "./held-versions.ts";
+import { isAway } from "./nodes.ts";
 import { canaryPolicyOf } from "./policy.ts";
-import { isAway } from "./restart.ts";
 import { bySettling, measureCanary, type Progress, type SlotResult } from "./update-progress.ts";
 
 /**

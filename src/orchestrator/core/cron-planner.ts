@@ -22,7 +22,7 @@ import {
 } from "../../model/state/planner.ts";
 import type { ScheduleState, Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { failureOfRun } from "./jobs.ts";
+import { failureOfRun } from "./job-outcome.ts";
 import { taskProblemText } from "./task-words.ts";
 
 /**

@@ -169,12 +169,11 @@ export class ServiceDraft {
   }
 
   /**
-   * Whether the slot's next task must wait for a container that may still be stopping: an earlier one of the
-   * slot, or that of `formerWriter`. A container on a node that is down counts only if the service is
-   * stateful or keeps its data (`awaitsEnds`), because two containers must never write to that data.
+   * Whether an earlier container of the slot may still be stopping. One on a node that is down counts only if
+   * the service is stateful or keeps its data (`awaitsEnds`), because two containers must never write to that
+   * data.
    */
   isEnding(key: string): boolean {
-    if (this.formerWriter !== null) return true;
     const unwanted = (this.#slots.get(key)?.tasks ?? []).filter(
       task => !isWanted(task.desiredState),
     );

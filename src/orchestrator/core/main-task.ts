@@ -3,7 +3,7 @@ import { taskToJoin } from "../../model/service/joined-task.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { occupiesNode } from "../../model/state/serving.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { waitsText } from "../../model/state/wait-reasons.ts";
+import { mainWait, textOf } from "../../model/state/wait-reasons.ts";
 
 /** The node to which a main task is assigned. Null while it has none. */
 export function mainTaskNode(main: Task | undefined): string | null {
@@ -18,7 +18,7 @@ export function besideMain(view: StateView, task: Task): Task {
   const main = view.table("tasks").get(task.mainTaskId ?? "");
   if (main === undefined) return task;
   const nodeId = mainTaskNode(main);
-  const err = nodeId === null ? waitsText(main) : "";
+  const err = nodeId === null ? textOf(mainWait(main)) : "";
   const status = { ...task.status, state: "pending", message: "pending task scheduling" } as const;
   return { ...task, nodeId: nodeId ?? "", status: { ...status, err } };
 }

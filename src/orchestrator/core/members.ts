@@ -1,15 +1,13 @@
-import { replicaName } from "../../model/answers/slot-views.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isServing } from "../../model/state/serving.ts";
 import { compareTaskStates } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { waitReason } from "../../model/state/wait-reasons.ts";
-import { dependencyWait } from "./dependency-wait.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { isEnding, isUp, keepsTasks, nodeOf } from "./nodes.ts";
 import { hasStoppedContainers, MAX_NEW_TASKS_PER_PLAN } from "./replicated.ts";
-import { createInSlot, isExhausted, isTurnOf, planRestarts } from "./restart.ts";
+import { createInSlot, planRestarts } from "./restart.ts";
+import { isExhausted } from "./restart-policy.ts";
 import { homeOf } from "./slot-home.ts";
 
 /**
@@ -48,19 +46,6 @@ function extraTasks({ view, service }: ServiceDraft): readonly Task[] {
 /** Whether a replica above the wanted number may still run. */
 export function isScalingDown(draft: ServiceDraft): boolean {
   return extraTasks(draft).some(task => isEnding(draft.view, { ...task, desiredState: "remove" }));
-}
-
-/** Sets a status message on prepared tasks that wait for the previous replica. */
-export function explainOrder(draft: ServiceDraft): void {
-  for (const slot of draft.slots()) {
-    if (isTurnOf(draft, slot.key) || draft.isEnding(slot.key)) continue;
-    if (dependencyWait(draft, slot.key) !== null) continue;
-    const [task, ...others] = wantedOf(slot);
-    const before = replicaName(draft.service.spec.Name, slot.slot - 1);
-    const isPrepared = task?.desiredState === "ready" && task.status.state === "ready";
-    if (isPrepared && others.length === 0)
-      draft.explain(task, waitReason("previous", { replica: before }));
-  }
 }
 
 /**

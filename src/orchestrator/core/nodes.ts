@@ -36,6 +36,11 @@ export function isUp(view: StateView, task: Task): boolean {
   return task.status.state === "running" && !isGone(nodeOf(view, task.nodeId));
 }
 
+/** Whether the task ran on a node that is down now, and may still run there. */
+export function isAway(view: StateView, task: Task): boolean {
+  return task.status.state === "running" && mayComeBack(nodeOf(view, task.nodeId));
+}
+
 /**
  * Whether the container of a task that must end may still run. Tasks without a node, or whose node
  * is down or removed, do not count.

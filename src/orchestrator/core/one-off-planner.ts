@@ -10,7 +10,7 @@ import {
 import type { Service } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { elapsedMs } from "./elapsed.ts";
-import { outcomeOfJob } from "./jobs.ts";
+import { outcomeOfJob } from "./job-outcome.ts";
 import { ServiceIndex } from "./service-index.ts";
 
 /** An ended run is kept this long, so that its logs can be read after its client has gone. */

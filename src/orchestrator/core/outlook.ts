@@ -6,11 +6,12 @@ import type { Service, Task, UpdateStatus } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { overdueUpdateText, pausedText, withLaterFailure } from "../../model/state/update-text.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { textOf } from "../../model/state/wait-reasons.ts";
+import { dependencyWait } from "./dependency-wait.ts";
 import { DirtyCheck } from "./dirty.ts";
 import { ServiceDraft, type Slot } from "./draft.ts";
-import { runsGlobal } from "./global.ts";
-import { isExhausted } from "./restart.ts";
-import { waitsInVain, waitText } from "./start-conditions.ts";
+import { runsGlobal } from "./global-nodes.ts";
+import { isExhausted } from "./restart-policy.ts";
 import { taskProblemText } from "./task-words.ts";
 
 /** Computes the update status that Docker's clients see when a service will never converge. */
@@ -31,9 +32,8 @@ export function hopelessStatus(
   if (isScheduled(service)) return null;
   const { startWait = null, updateStatus } = service;
   if (startWait !== null) {
-    if (!waitsInVain(view, service, nowMs)) return null;
-    const reason = waitText(view, service, nowMs);
-    return reason === null ? null : paused(reason, startWait.sinceMs);
+    const wait = dependencyWait({ view, service, nowMs }, "deployment");
+    return wait?.isInVain ? paused(textOf(wait), startWait.sinceMs) : null;
   }
   // The update has not completed. Either it is still running, or it is paused and its message says why.
   if (updateStatus !== null && updateStatus.completedAtMs === 0) return null;

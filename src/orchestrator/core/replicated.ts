@@ -4,7 +4,8 @@ import { isStopped } from "../../model/service/stopping.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { isGone, isUp, nodeOf } from "./nodes.ts";
-import { createInSlot, isExhausted, planRestarts } from "./restart.ts";
+import { createInSlot, planRestarts } from "./restart.ts";
+import { isExhausted } from "./restart-policy.ts";
 
 /** The limit of new tasks in one plan. The next plan continues when these are stored. */
 export const MAX_NEW_TASKS_PER_PLAN = 2000;

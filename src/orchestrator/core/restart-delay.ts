@@ -1,6 +1,7 @@
 import { endedByItself, ranBriefly } from "../../model/service/lifetime.ts";
 import { type RestartPolicyMs, readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
+import { compareByAge } from "../../model/state/task-age.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
 export function taskRestartPolicy(view: StateView, task: Task): RestartPolicyMs {
@@ -54,4 +55,28 @@ export function failuresInARow(task: Task): number {
   const before = task.fastFailures ?? 0;
   if (!endedByItself(task)) return ranBriefly(task) ? before : 0;
   return failedFast(task) ? before + 1 : 0;
+}
+
+/**
+ * When the task's start delay ends. The stored time is capped by the delay of the policy, because the
+ * leader's clock may have been set back since. `tasks` are the tasks of the same slot.
+ */
+export function startsAtMs(view: StateView, task: Task, tasks: readonly Task[]): number {
+  const policy = taskRestartPolicy(view, task);
+  const before = tasks.findLast(other => compareByAge(other, task) < 0);
+  const usualDelayMs = before === undefined ? policy.delayMs : restartDelayMs(view, before);
+  // The delay grows when tasks fail soon after their start. Those tasks may have been deleted since, so the
+  // exact delay is unknown, and the cap is the longest one.
+  const hasGrown = (task.fastFailures ?? 0) > 0;
+  return Math.min(
+    task.startAfterMs,
+    task.createdAtMs + (hasGrown ? policy.maxDelayMs : usualDelayMs),
+  );
+}
+
+/**
+ * Whether the delay has passed. It also ends if the clock was set back to before the creation of the task.
+ */
+export function mayStart(task: Task, startsMs: number, nowMs: number): boolean {
+  return nowMs >= startsMs || nowMs < task.createdAtMs;
 }

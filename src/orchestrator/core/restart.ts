@@ -1,20 +1,11 @@
-import { containerHolder, type Replica } from "../../model/service/kept-containers.ts";
-import { endedByItself } from "../../model/service/lifetime.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { mayOverlap } from "../../model/service/relocation.ts";
 import { mayHaveStarted } from "../../model/state/job-start.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { occupiesNode } from "../../model/state/serving.ts";
 import { compareByAge } from "../../model/state/task-age.ts";
-import {
-  compareTaskStates,
-  isTerminal,
-  isWanted,
-  wasInterrupted,
-  withReason,
-} from "../../model/state/task-state.ts";
-import { type StateView, specOfTask } from "../../model/state/view.ts";
-import { waitReason } from "../../model/state/wait-reasons.ts";
+import { isTerminal, wasInterrupted, withReason } from "../../model/state/task-state.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { isRoutine, textOf } from "../../model/state/wait-reasons.ts";
 import { holdOnTask } from "../../model/volumes/holds.ts";
 import { interruptingMove } from "../../model/volumes/moves.ts";
 import { answersToAwait, isReturning } from "./awaited-answers.ts";
@@ -23,12 +14,13 @@ import { dependencyWait } from "./dependency-wait.ts";
 import { type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
 import { backoffAfterLoss, hostLosses } from "./host-loss.ts";
-import { isGone, isUp, keepsTasks, mayComeBack, nodeOf } from "./nodes.ts";
+import { isAway, isGone, isUp, keepsTasks, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
-import { failuresInARow, restartDelayMs, taskRestartPolicy } from "./restart-delay.ts";
-import { resumeWait } from "./resume-order.ts";
+import { failuresInARow, mayStart, restartDelayMs, startsAtMs } from "./restart-delay.ts";
+import { shouldRestart } from "./restart-policy.ts";
 import { mustLeaveSickHost } from "./sick-hosts.ts";
-import { homeOf, isStarted, keptHomeOf, volumesOfNext } from "./slot-home.ts";
+import { homeOf, keptHomeOf, volumesOfNext } from "./slot-home.ts";
+import { whyNotStart } from "./start-gate.ts";
 import { outlastsDrain, stopsLater } from "./stop-order.ts";
 
 /**
@@ -36,7 +28,7 @@ import { outlastsDrain, stopsLater } from "./stop-order.ts";
  * call `planRestarts` and `createInSlot`.
  *
  * - A prepared task has the desired state "ready": its node gets it ready, but does not start it.
- * - Promoting a prepared task lets it start.
+ * - Promoting a prepared task lets it start. The gate decides when (start-gate.ts).
  * - A task is away if it was running on a node that is now down.
  * - A stand-in is the prepared replacement of such a task.
  * - A task is lost if it has not ended, but must be replaced, as when its node is drained.
@@ -49,70 +41,6 @@ import { outlastsDrain, stopsLater } from "./stop-order.ts";
  * if another node has room. This is the time between two searches for such a node.
  */
 const FREE_PLACE_POLL_MS = 5_000;
-
-/** How often the slot has restarted with this task's spec version, within the policy's window. */
-function restartsBefore(task: Task, slot: Slot, windowMs: number): number {
-  const sinceMs = windowMs === 0 ? Number.NEGATIVE_INFINITY : task.endedAtMs - windowMs;
-  return slot.tasks.filter(
-    other =>
-      other.specVersion === task.specVersion &&
-      endedByItself(other) &&
-      compareByAge(other, task) < 0 &&
-      other.endedAtMs > sinceMs,
-  ).length;
-}
-
-/**
- * Whether the task's restart policy allows a successor. A task that was stopped, because of a drain
- * or a lost node, does not use up an attempt: only the policy's condition counts.
- */
-function shouldRestart(view: StateView, task: Task, slot: Slot): boolean {
-  const policy = taskRestartPolicy(view, task);
-  if (policy.condition === "none")
-    return !endedByItself(task) && readService(specOfTask(view, task)?.spec).outlivesHosts;
-  if (policy.condition === "on-failure" && task.status.state === "complete") return false;
-  if (!endedByItself(task) || policy.maxAttempts === 0) return true;
-  return restartsBefore(task, slot, policy.windowMs) < policy.maxAttempts;
-}
-
-/**
- * Whether the slot stays empty: its newest task ended and the policy allows no successor. A
- * rollback fills such slots again, so that it always ends with all replicas.
- */
-export function isExhausted(draft: ServiceDraft, slot: Slot): boolean {
-  const newest = slot.tasks.at(-1);
-  if (newest === undefined || slot.tasks.some(task => isWanted(task.desiredState))) return false;
-  const { updateStatus, specVersion, stoppedInVersion = 0 } = draft.service;
-  // Tasks from before a `compose stop` no longer count.
-  if (newest.specVersion < stoppedInVersion) return false;
-  if (updateStatus?.state === "rollback_started" && newest.specVersion !== specVersion)
-    return false;
-  return !shouldRestart(draft.view, newest, slot);
-}
-
-/**
- * When the task's start delay ends. The stored time is capped by the delay of the policy, because the
- * leader's clock may have been set back since. `tasks` are the tasks of the same slot.
- */
-function startsAtMs(view: StateView, task: Task, tasks: readonly Task[]): number {
-  const policy = taskRestartPolicy(view, task);
-  const before = tasks.findLast(other => compareByAge(other, task) < 0);
-  const usualDelayMs = before === undefined ? policy.delayMs : restartDelayMs(view, before);
-  // The delay grows when tasks fail soon after their start. Those tasks may have been deleted since, so the
-  // exact delay is unknown, and the cap is the longest one.
-  const hasGrown = (task.fastFailures ?? 0) > 0;
-  return Math.min(
-    task.startAfterMs,
-    task.createdAtMs + (hasGrown ? policy.maxDelayMs : usualDelayMs),
-  );
-}
-
-/**
- * Whether the delay has passed. It also ends if the clock was set back to before the creation of the task.
- */
-function mayStart(task: Task, startsMs: number, nowMs: number): boolean {
-  return nowMs >= startsMs || nowMs < task.createdAtMs;
-}
 
 /** Desired state of a started task: tasks of jobs complete, others run. */
 export type RunState = "running" | "complete";
@@ -138,10 +66,7 @@ function versionAfter(draft: ServiceDraft, task: Task | undefined, slot: NewInSl
   return (draft.held?.after(task, nodeId) ?? draft.service).specVersion;
 }
 
-/**
- * Creates a task in the slot. It is only prepared (desired state `ready`) until its delay has
- * passed and the slot is vacant.
- */
+/** Creates a task in the slot. It is only prepared for as long as the gate holds it back. */
 export function createInSlot(
   draft: ServiceDraft,
   slot: NewInSlot,
@@ -150,10 +75,6 @@ export function createInSlot(
 ): void {
   const key = slotKey(slot, draft.kind);
   const specVersion = slot.specVersion ?? versionAfter(draft, draft.slot(key)?.tasks.at(-1), slot);
-  const waits =
-    startAfterMs > draft.nowMs ||
-    !isVacant(draft, key) ||
-    isOrderedRestart(draft, { ...slot, serviceId: draft.service.id, specVersion });
   const { fastFailures = 0, hostLosses: losses = 0, mainTaskId } = slot;
   const nodeId = slot.nodeId || homeOf(draft, slot.slot);
   const awaitedPorts = portsToAwait(draft, key, specVersion);
@@ -172,62 +93,10 @@ export function createInSlot(
     ...(awaitedPorts.length > 0 && { awaitedPorts }),
     ...(awaitedAnswers.length > 0 && { awaitedAnswers }),
     ...(isRollback && { isRollback }),
-    desiredState: waits ? "ready" : run,
+    desiredState: "ready",
     startAfterMs: startAfterMs > draft.nowMs ? startAfterMs : 0,
   });
-  if (waits) promoteWhenDue(draft, task, run);
-}
-
-/**
- * Whether the replica will start an existing container again, and its service has dependencies
- * (`depends_on`). Such a task is always prepared first. If its host is down, the dependencies may be down
- * too, so whether to wait for them can be decided only after the host has returned.
- */
-function isOrderedRestart({ view, service, kind }: ServiceDraft, replica: Replica): boolean {
-  const hasDependencies = readService(service.spec).startsAfter.length > 0 && kind !== "main";
-  return hasDependencies && containerHolder(view, replica) !== null;
-}
-
-/**
- * Whether a task of the slot may start. No container of the slot may still run, however long its grace
- * period, and no task on a down node may be able to come back.
- */
-function isVacant(draft: ServiceDraft, key: string): boolean {
-  // A task that is being relocated must end first, unless the service allows an overlap.
-  const isInTheWay = (task: Task): boolean =>
-    isAway(draft.view, task) ||
-    (Boolean(task.relocation) && task.desiredState !== "ready" && !mayOverlap(draft.service.spec));
-  // An old task keeps running until its successor is prepared (update.ts).
-  const isPredecessor = (task: Task): boolean =>
-    task.specVersion !== draft.service.specVersion &&
-    isStarted(task) &&
-    !task.relocation &&
-    updatePolicyOf(draft.service).order !== "start-first";
-  // A stateful replica waits for every started task of its slot. Others wait only for the two kinds above.
-  const mayRun = draft.isStateful
-    ? isStarted
-    : (task: Task) => isInTheWay(task) || isPredecessor(task);
-  return !draft.isEnding(key) && !wantedOf(draft.slot(key)).some(mayRun) && isTurnOf(draft, key);
-}
-
-/**
- * Whether the start order lets the slot start now. A slot waits for the dependencies of its service and,
- * with an ordered start, for the previous replica. A companion starts with its main task.
- */
-export function isTurnOf(draft: ServiceDraft, key: string): boolean {
-  if (readService(draft.service.spec).oneOff === "waiting") return false;
-  if (draft.kind === "main") return draft.view.table("tasks").get(key)?.desiredState !== "ready";
-  if (resumeWait(draft) !== null || dependencyWait(draft, key) !== null) return false;
-  const before = readService(draft.service.spec).startsInOrder
-    ? draft.slot(String(Number(key) - 1))
-    : undefined;
-  if (before === undefined || isExhausted(draft, before)) return true;
-  return wantedOf(before).some(task => isUp(draft.view, task));
-}
-
-/** Whether the task ran on a node that is down now, and may still run there. */
-export function isAway(view: StateView, task: Task): boolean {
-  return task.status.state === "running" && mayComeBack(nodeOf(view, task.nodeId));
+  promote(draft, task, run);
 }
 
 /**
@@ -308,7 +177,7 @@ function mustRestartForData(draft: ServiceDraft, task: Task): boolean {
   }
   // A desired state never goes back to "ready", so a job that must now wait needs a new task.
   const awaitsStart = task.desiredState === "complete" && !mayHaveStarted(task);
-  if (awaitsStart && resumeWait(draft) !== null) return true;
+  if (awaitsStart && dependencyWait(draft, "move") !== null) return true;
   if (!draft.isStateful) return false;
   const home = homeOf(draft, task.slot);
   // A stateful task that has not started must be bound to the slot's home, the node with its data.
@@ -439,31 +308,24 @@ function hasNewer(draft: ServiceDraft, slot: Slot, task: Task): boolean {
   );
 }
 
-/** Starts the tasks of the slot that have waited for their delay or for another task. */
+/** Starts those prepared tasks of the slot that need not wait any more. */
 export function planPromotions(draft: ServiceDraft, key: string, run: RunState): void {
   for (const task of wantedOf(draft.slot(key))) {
     if (task.desiredState !== "ready" || isTerminal(task.status.state)) continue;
-    promoteWhenDue(draft, task, run);
+    promote(draft, task, run);
   }
 }
 
-/** Starts a prepared task when its delay has passed and the slot is vacant. */
-function promoteWhenDue(draft: ServiceDraft, task: Task, run: RunState): void {
-  const key = slotKey(task, draft.kind);
-  const startsMs = startsAtMs(draft.view, task, draft.slot(key)?.tasks ?? []);
-  if (!mayStart(task, startsMs, draft.nowMs)) {
-    draft.wakeAt(startsMs);
+/** Lets a prepared task start, or else records why it waits. */
+function promote(draft: ServiceDraft, task: Task, run: RunState): void {
+  const wait = whyNotStart(draft, task);
+  if (wait === null) {
+    draft.setDesired(task, run);
     return;
   }
-  if (compareTaskStates(task.status.state, "ready") < 0 && isOrderedRestart(draft, task)) return;
-  if (isVacant(draft, key)) draft.setDesired(task, run);
-  else if (draft.formerWriter !== null && task.status.state === "ready") {
-    const { task: old, volume } = draft.formerWriter;
-    draft.explain(task, waitReason("writer", { service: old.serviceName, volume }));
-  } else if (task.status.state === "ready") {
-    const wait = resumeWait(draft) ?? dependencyWait(draft, key);
-    if (wait !== null) draft.explain(task, wait);
-  }
+  draft.wakeAt(wait.wakeAtMs);
+  // Until the task is prepared, its status belongs to the allocator, the scheduler and its node.
+  if (task.status.state === "ready" && !isRoutine(wait)) draft.explain(task, textOf(wait));
 }
 
 /** Whether the service fixes an address of its task. */

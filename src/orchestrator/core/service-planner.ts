@@ -21,7 +21,7 @@ import { ServiceDraft } from "./draft.ts";
 import { planGlobal } from "./global.ts";
 import { servicesAwaitingEndOf } from "./handover.ts";
 import { endEarlierRuns, planGlobalJob, planReplicatedJob, planScheduledRun } from "./jobs.ts";
-import { explainOrder, planMembers, removableNow } from "./members.ts";
+import { planMembers, removableNow } from "./members.ts";
 import { mayRun } from "./nodes.ts";
 import { orderKeysOf } from "./order-keys.ts";
 import { preparesFirst } from "./policy.ts";
@@ -64,7 +64,6 @@ function planService(view: StateView, key: string, ctx: PlanContext): Plan {
   stage(draft);
   // After an automatic rollback, plan the tasks for the old spec at once.
   if (draft.service.specVersion !== running.specVersion) stage(draft);
-  if (draft.isStateful) explainOrder(draft);
   planClientWaits(draft);
   return draft.finish();
 }

@@ -14,9 +14,9 @@ import { type Service, type StartWait, specRowId, type Task } from "../../model/
 import { compareTaskStates, isWanted } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { waitReason } from "../../model/state/wait-reasons.ts";
+import { waitText } from "./dependency-wait.ts";
 import { elapsedMs } from "./elapsed.ts";
 import { ServiceIndex } from "./service-index.ts";
-import { waitText } from "./start-conditions.ts";
 
 /**
  * An updated service waits at least this long. `docker stack deploy` updates the services of a file

@@ -9,8 +9,8 @@ import type { DirtyCheck } from "./dirty.ts";
 import { type ServiceDraft, type Slot, wantedOf } from "./draft.ts";
 import { isUnplaced } from "./free-places.ts";
 import { mayAwaitMigration } from "./migrations.ts";
-import { keepsTasks, nodeOf } from "./nodes.ts";
-import { isAway, isExhausted } from "./restart.ts";
+import { isAway, keepsTasks, nodeOf } from "./nodes.ts";
+import { isExhausted } from "./restart-policy.ts";
 import { keptHomeOf } from "./slot-home.ts";
 
 /**
@@ -145,7 +145,8 @@ function isDirtySlot(draft: ServiceDraft, check: DirtyCheck, slot: Slot): boolea
  * Infinity until then. The time that the old task needs to stop does not count against the new task.
  */
 function startableAtMs(draft: ServiceDraft, slot: Slot, task: Task): number {
-  if (task.desiredState === "ready" && draft.isEnding(slot.key)) return Number.POSITIVE_INFINITY;
+  if (task.desiredState === "ready" && (draft.formerWriter !== null || draft.isEnding(slot.key)))
+    return Number.POSITIVE_INFINITY;
   // The task waits for the node of its slot, which is not the fault of the new spec.
   if (isUnplaced(task) && awaitsHome(draft, task)) return Number.POSITIVE_INFINITY;
   const older = slot.tasks.filter(other => compareByAge(other, task) < 0);

@@ -24,8 +24,8 @@ import {
   type TaskState,
 } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { waitText } from "../../../orchestrator/core/dependency-wait.ts";
 import { newPlanners } from "../../../orchestrator/core/planners.ts";
-import { waitText } from "../../../orchestrator/core/start-conditions.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
 import { applyTransaction } from "../../../state/core/apply.ts";
 import type { StateTables } from "../../../state/core/tables.ts";

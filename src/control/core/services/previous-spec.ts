@@ -7,7 +7,7 @@ import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
 import { elapsedMs } from "../../../orchestrator/core/elapsed.ts";
-import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
+import { outcomeOfJob } from "../../../orchestrator/core/job-outcome.ts";
 import { updatePolicyOf } from "../../../orchestrator/core/policy.ts";
 import { isPausedBySuccess } from "./single-runs.ts";
 

@@ -22,7 +22,7 @@ import { patchOf } from "../../../model/state/change.ts";
 import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
 import { firstVersionOfUpdate, specRowId } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
+import { outcomeOfJob } from "../../../orchestrator/core/job-outcome.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
 import { rpcError } from "../errors.ts";
 import { previousSpecAfter } from "./previous-spec.ts";

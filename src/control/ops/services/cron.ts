@@ -14,7 +14,7 @@ import {
 import { patchOf } from "../../../model/state/change.ts";
 import type { ScheduledRun, ScheduleState, Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { failureOfRun } from "../../../orchestrator/core/jobs.ts";
+import { failureOfRun } from "../../../orchestrator/core/job-outcome.ts";
 import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { readDueTimes } from "../../../orchestrator/due-times.ts";
 import { sees, shownText } from "../../access/sight.ts";

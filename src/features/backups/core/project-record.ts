@@ -9,7 +9,7 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { specOfTask } from "../../../model/state/view.ts";
-import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
+import { outcomeOfJob } from "../../../orchestrator/core/job-outcome.ts";
 import { restorableOf } from "./projects.ts";
 
 /**

@@ -27,7 +27,7 @@ import { releasesOf } from "../../../model/state/releases.ts";
 import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { outcomeOfJob } from "../../../orchestrator/core/jobs.ts";
+import { outcomeOfJob } from "../../../orchestrator/core/job-outcome.ts";
 import { onPresentNetworks } from "./down.ts";
 
 /**
