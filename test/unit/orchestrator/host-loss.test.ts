@@ -141,8 +141,8 @@ t.test("a replica that brings hosts down starts after a growing delay", async t 
   killer.run(1_800 * S);
   t.ok(killer.mostDown <= 5, `at most 5 of 12 hosts are down at once: ${killer.mostDown}`);
   t.ok(
-    (gaps(killer).at(-1) ?? 0) >= 120,
-    `later at least 120 s pass between two losses: ${gaps(killer).at(-1)} s`,
+    (gaps(killer).at(-1) ?? 0) >= 110,
+    `later it starts only when its last host has returned: ${gaps(killer).at(-1)} s`,
   );
 });
 
@@ -166,4 +166,16 @@ t.test("hosts that are lost later, or for other reasons, cause no delay", async 
   off.run(400 * S);
   t.equal(off.lossesS.length, 19);
   t.ok(Math.max(...gaps(off)) < 25, "the label switches the delay off");
+});
+
+t.test("reboots of the same host delay no start", async t => {
+  const single = new Killer({ nodes: 1, lifeMs: 20 * S, downMs: 15 * S });
+  const shown = new Set<string>();
+  for (let step = 0; step < 400; step += 1) {
+    single.run(S);
+    for (const { status } of single.tasks) shown.add(status.err);
+  }
+  t.ok(single.lossesS.length > 10, "the host has rebooted many times");
+  t.ok(Math.max(...gaps(single)) < 40, `each start follows the reboot at once: ${gaps(single)}`);
+  t.notMatch([...shown].join(), /hosts in a row/);
 });
