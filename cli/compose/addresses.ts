@@ -7,6 +7,9 @@ import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { formatPorts } from "../format/columns.ts";
 import { ofStack } from "../stack/removal.ts";
 import type { ApiService, ApiTask } from "../types.ts";
+import { statedRestart } from "./core/lifecycle.ts";
+import { fullName, type Project } from "./core/project.ts";
+import { servicesOf } from "./core/services.ts";
 
 /** A program may open its ports one after the other. */
 const PORT_TIMEOUT = "2m";
@@ -39,7 +42,16 @@ export async function printAddresses(
   const state =
     siteNotes.length > 0 ? `is deployed, but ${siteNotes.join(", and ")}` : "is running";
   context.out(`${stack} ${state}${lines.length === 0 ? "" : ":"}\n${lines.sort().join("")}`);
-  for (const { ID, Spec } of services.filter(service => mayBeUndeclaredStep(service.Spec))) {
+}
+
+/** Warns of services with `restart: "no"` that still run. Those without any `restart` are mostly workers. */
+export async function warnOfRunningSteps(context: CliContext, project: Project): Promise<void> {
+  const { name: stack, file } = project;
+  const names = servicesOf(file)
+    .filter(([, service]) => statedRestart(service) === "none")
+    .map(([name]) => fullName(project, name));
+  for (const { ID, Spec } of names.length === 0 ? [] : await readServices(context, stack)) {
+    if (!names.includes(Spec.Name) || !mayBeUndeclaredStep(Spec)) continue;
     const tasks = await context
       .client()
       .get<ApiTask[]>("/tasks", { filters: JSON.stringify({ service: [ID] }) });

@@ -24,7 +24,7 @@ import { provenanceOf } from "../releases/provenance.ts";
 import { firstPoll, waitForRelease } from "../releases/release-wait.ts";
 import { parseScale } from "../service/write.ts";
 import type { ApiNode } from "../types.ts";
-import { printAddresses, readServices } from "./addresses.ts";
+import { printAddresses, readServices, warnOfRunningSteps } from "./addresses.ts";
 import { afterBackup, prepareBackup, warnOfLostBackup } from "./backup.ts";
 import { serviceWarnings } from "./core/ignored.ts";
 import { adviceOf, planText, skippedJobsText } from "./core/plan-text.ts";
@@ -354,10 +354,11 @@ async function deploy(
 /** Waits until the project works, or with `-d` until its new containers have started. */
 async function wait(
   context: CliContext,
-  { project: { name }, outcome }: Plan,
+  { project, outcome }: Plan,
   { release, moment, before }: Deployment,
   flags: UpFlags,
 ): Promise<void> {
+  const { name } = project;
   const onlyStarts = flags.detach === true && flags.wait !== true;
   const history = `swarmd stack history ${name}`;
   const wayBack = `Its services are restarted. For earlier versions: ${history}`;
@@ -375,8 +376,10 @@ async function wait(
     if (moment > 0 && release > 0 && !context.interrupt.aborted)
       await warnOfLostBackup(context, name, { release, moment }, isNew);
   });
-  if (!onlyStarts) await printAddresses(context, name, flags, siteNotes);
-  else if (release > 0) context.out(`${name} has started. For the result, see: ${history}\n`);
+  if (!onlyStarts) {
+    await printAddresses(context, name, flags, siteNotes);
+    await warnOfRunningSteps(context, project);
+  } else if (release > 0) context.out(`${name} has started. For the result, see: ${history}\n`);
 }
 
 async function submit(

@@ -153,6 +153,9 @@ async function addProject(lab: Lab): Promise<(t: Test) => Promise<void>> {
     t.equal(await compose("ps -q rests"), "", "the service is still stopped");
     await compose("start rests");
     t.equal(await compose("exec -T rests ls /own"), "/own\n", "it has its old container");
+    const containers = await compose("ps -q");
+    t.match(await compose("up"), /runs: restart policy\n/, "a worker loses its implied restarts");
+    t.equal(await compose("ps -q"), containers);
     t.match(await compose("up"), "No changes");
   };
 }

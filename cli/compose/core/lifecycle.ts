@@ -1,7 +1,13 @@
+import { hasCallers } from "../../../src/model/service/callers.ts";
+import { serverOf } from "../../../src/model/service/database-servers.ts";
+import { type ImageVolumes, imageVolumesText } from "../../../src/model/service/image-volumes.ts";
+import { IMAGE_VOLUMES_LABEL } from "../../../src/model/service/options/compose.ts";
+import { readService } from "../../../src/model/service/read-service.ts";
 import { isStep } from "../../compose-file/core/depends-on.ts";
 import type { ComposeFile, ComposeService } from "../../compose-file/core/model.ts";
 import type { Differ } from "./notes.ts";
-import { isGlobal, isJob, servicesOf, withServices } from "./services.ts";
+import { isDependency, isGlobal, isJob, servicesOf, withServices } from "./services.ts";
+import { isLongRunning, takesRequests } from "./update-order.ts";
 
 /** How containers start, end and start again. */
 
@@ -20,16 +26,46 @@ function asStep(service: ComposeService): ComposeService {
   };
 }
 
-function saysRestart({ restart, deploy }: ComposeService): boolean {
-  return Boolean(restart || deploy?.restart_policy?.condition);
+/** The condition that the file gives the service. Empty if it gives none. */
+export function statedRestart({ restart, deploy }: ComposeService): string {
+  const [word = ""] = (deploy?.restart_policy?.condition || restart || "").split(":", 1);
+  return CONDITIONS.get(word) ?? word;
 }
 
-function withRestart(service: ComposeService): ComposeService {
-  const restart = service.restart || (isJob(service) ? "no" : "on-failure");
+/**
+ * Whether the service starts again after a failure although it has no `restart`. A server does, because its
+ * clients need it. Anything else may be a script, whose work must not be repeated.
+ */
+function restartsAnyway(
+  name: string,
+  service: ComposeService,
+  file: ComposeFile,
+  image: ImageVolumes,
+): boolean {
+  if (statedRestart(service) !== "" || !isLongRunning(service)) return false;
+  const { entrypoint: Command = [], command: Args = [], image: Image = "", deploy } = service;
+  const settings = readService({
+    Labels: {
+      ...service.labels,
+      ...deploy?.labels,
+      [IMAGE_VOLUMES_LABEL]: imageVolumesText(image),
+    },
+    TaskTemplate: { ContainerSpec: { Image, Command, Args } },
+  });
+  const signs = {
+    hasDependants: isDependency(file, name),
+    keepsData: settings.stateful || serverOf(settings) !== undefined,
+  };
+  // The check `swarmd.live` stops a task in order to restart it.
+  const asksForIt = settings.checks.live !== undefined;
+  return asksForIt || hasCallers(settings, signs) || takesRequests(name, service, file);
+}
+
+function withRestart(service: ComposeService, fallback: string): ComposeService {
+  const restart = service.restart || fallback;
   const policy = service.deploy?.restart_policy;
   if (policy === undefined) return { ...service, restart };
-  const [word = ""] = (policy.condition || restart).split(":", 1);
-  const condition = CONDITIONS.get(word) ?? word;
+  const condition = statedRestart({ ...service, restart });
   return { ...service, deploy: { ...service.deploy, restart_policy: { ...policy, condition } } };
 }
 
@@ -49,7 +85,11 @@ function withEntrypoint(service: ComposeService, name: string, differ: Differ): 
   return { ...service, entrypoint: [""] };
 }
 
-export function withLifecycles(file: ComposeFile, differ: Differ): ComposeFile {
+export function withLifecycles(
+  file: ComposeFile,
+  differ: Differ,
+  imageOf: (service: string) => ImageVolumes,
+): ComposeFile {
   const dependencies = servicesOf(file).flatMap(([, { depends_on = [] }]) => depends_on);
   const awaited = new Set(
     dependencies.filter(({ condition }) => condition === "healthy").map(({ name }) => name),
@@ -57,15 +97,18 @@ export function withLifecycles(file: ComposeFile, differ: Differ): ComposeFile {
   const stepped = withServices(file, (service, name) =>
     isStep(file, name) || isJob(service) ? asStep(service) : service,
   );
-  const silent = servicesOf(stepped).filter(
-    ([, service]) => !isJob(service) && !saysRestart(service),
-  );
-  if (silent.length > 0) {
-    differ(
-      `services without restart start again after a failure: ${silent.map(([name]) => name).join(", ")}`,
+  const servers = servicesOf(stepped)
+    .filter(([name, service]) => restartsAnyway(name, service, stepped, imageOf(name)))
+    .map(([name]) => name);
+  if (servers.length > 0)
+    differ(`servers without restart start again after a failure: ${servers.join(", ")}`);
+  return withServices(stepped, (service, name) => {
+    // `restart_policy` with a delay or a number of attempts asks for restarts, even without a condition.
+    const hasPolicy = service.deploy?.restart_policy !== undefined && !isJob(service);
+    const restarted = withRestart(
+      service,
+      hasPolicy || servers.includes(name) ? "on-failure" : "no",
     );
-  }
-  return withServices(stepped, (service, name) =>
-    withEntrypoint(withHealth(withRestart(service), awaited.has(name)), name, differ),
-  );
+    return withEntrypoint(withHealth(restarted, awaited.has(name)), name, differ);
+  });
 }

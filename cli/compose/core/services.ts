@@ -41,3 +41,10 @@ export function serviceOfContainer(
   );
   return found?.[0] ?? null;
 }
+
+/** Whether a service of the file names this one in `depends_on`. */
+export function isDependency(file: ComposeFile, name: string): boolean {
+  return servicesOf(file).some(([, { depends_on = [] }]) =>
+    depends_on.some(dependency => dependency.name === name),
+  );
+}

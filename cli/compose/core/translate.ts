@@ -244,7 +244,9 @@ export function translate(
   });
   const ties = hostTies(
     withLabels(
-      withLifecycles(withNetworks(withHooks(owned, project), project, differ), differ),
+      withLifecycles(withNetworks(withHooks(owned, project), project, differ), differ, service =>
+        readyOf(sourceOf(service)),
+      ),
       differ,
     ),
     differ,

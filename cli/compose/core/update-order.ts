@@ -7,7 +7,7 @@ import { mainServiceOf } from "../../compose-file/core/companions.ts";
 import type { ComposeFile, ComposeService, ServiceVolume } from "../../compose-file/core/model.ts";
 import { hostPathsOf } from "./host-ties.ts";
 import type { StopNote } from "./notes.ts";
-import { hasReplicas, isJob, servicesOf, withServices } from "./services.ts";
+import { hasReplicas, isDependency, isJob, servicesOf, withServices } from "./services.ts";
 import { isSharingWebServer } from "./web-servers.ts";
 
 /**
@@ -24,7 +24,7 @@ export interface OrderDeps {
  * A scheduler must not run twice, so dependants and replicas count only beside a health check. Labels of
  * Traefik do not count: the order is stored in the spec, which must stay the same for an unchanged file.
  */
-function takesRequests(name: string, service: ComposeService, file: ComposeFile): boolean {
+export function takesRequests(name: string, service: ComposeService, file: ComposeFile): boolean {
   const { ports = [], expose = [], healthcheck, deploy } = service;
   const host = deploy?.labels?.[HOST_LABEL];
   const entrances = {
@@ -33,15 +33,14 @@ function takesRequests(name: string, service: ComposeService, file: ComposeFile)
     traefikRoutes: [],
   };
   if (healthcheck === undefined || healthcheck.disable === true) return hasCallers(entrances);
-  const hasDependants = servicesOf(file).some(([, { depends_on = [] }]) =>
-    depends_on.some(dependency => dependency.name === name),
-  );
+  const hasDependants = isDependency(file, name);
   const healthCheck = healthcheck.test?.slice(1).join(" ") ?? "";
   return hasCallers(entrances, { healthCheck, hasDependants }) || hasReplicas(service);
 }
 
-function isLongRunning(service: ComposeService): boolean {
-  return !isJob(service) && service.deploy?.labels?.[CRON_LABEL] === undefined;
+export function isLongRunning(service: ComposeService): boolean {
+  const labels = { ...service.labels, ...service.deploy?.labels };
+  return !isJob(service) && labels[CRON_LABEL] === undefined;
 }
 
 /** Whether several processes of the same program write to the volume anyway. */

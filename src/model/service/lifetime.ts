@@ -4,6 +4,7 @@ import { ranMs, wasInterrupted } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import { hasCallers } from "./callers.ts";
 import { readService } from "./read-service.ts";
+import { sameTasks } from "./spec-equality.ts";
 
 /**
  * Infers whether a service's tasks are meant to keep running, and so whether the end of a task is a crash.
@@ -30,6 +31,17 @@ export function lifetimeOf(spec: ServiceSpec | undefined): "once" | "at interval
   return restart.delayMs > RESTART_AT_ONCE_MS ? "at intervals" : "always";
 }
 
+/** The spec whose restart policy applies to the task. The service may have a newer one for the same tasks. */
+export function rulingSpecOf(view: StateView, task: Task): ServiceSpec | undefined {
+  const own = specOfTask(view, task)?.spec;
+  if (own === undefined || !readService(own).takesNewRestartPolicy) return own;
+  const present = view.table("services").get(task.serviceId)?.spec ?? own;
+  return sameTasks(own, present, task.slot) ? present : own;
+}
+
+/** Programs often crash once or twice while their database starts. This many crashes are a loop. */
+export const LOOP_CRASHES = 3;
+
 /** A task that ends within this time of its start has only run briefly. */
 const FAST_MS = 10_000;
 
@@ -44,11 +56,19 @@ export function endedByItself(task: Task): boolean {
   return isEnd && !wasInterrupted(task.status);
 }
 
+/** Whether the task's program ended by itself. It has not if its node could not get its image or start it. */
+export function hasExited(task: Task): boolean {
+  const { state, exitCode, hookFailure } = task.status;
+  const hasStarted =
+    task.runningSinceMs > 0 || state === "complete" || exitCode !== 0 || hookFailure !== undefined;
+  return hasStarted && endedByItself(task);
+}
+
 /**
  * Whether the task crashed. An immediate exit with 0 counts too if the task should always run, as when
  * a server daemonizes.
  */
 export function hasCrashed(view: StateView, task: Task): boolean {
   if (task.status.state !== "complete") return endedByItself(task);
-  return ranBriefly(task) && lifetimeOf(specOfTask(view, task)?.spec) === "always";
+  return ranBriefly(task) && lifetimeOf(rulingSpecOf(view, task)) === "always";
 }

@@ -28,10 +28,12 @@ export interface Policies {
   readonly changesWithProject: boolean;
   /** Its new volumes go where those of its project are, and the project's images may fill them. */
   readonly sharesProjectData: boolean;
-  /** A task is replaced after the loss of its host, even if the restart policy allows no restart. */
+  /** Only an exit of the program ends a replica that has no restarts, and no fault of its host does. */
   readonly outlivesHosts: boolean;
-  /** An early exit with 0 need not fail an update, because the service may be meant to run once. */
+  /** An early exit with 0 need not fail an update: the service may run once, or ask for a restart. */
   readonly mayFinish: boolean;
+  /** A new restart policy applies to the tasks that exist, and replaces none. */
+  readonly takesNewRestartPolicy: boolean;
   /** A drain lets the job finish. Not a job of `compose run`, which may be an open shell. */
   readonly finishesInDrain: boolean;
   /** Managers remember its image for the time after its removal, as a host does after `compose down`. */
@@ -57,6 +59,7 @@ export function policiesOf(
     sharesProjectData: isCompose,
     outlivesHosts: isCompose && !isJob,
     mayFinish: isCompose,
+    takesNewRestartPolicy: isCompose,
     finishesInDrain: isDeclared && isJob && schedule === null,
     remembersImage: isDeclared,
   };

@@ -1,12 +1,13 @@
-import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
 import type { Service, Task } from "../state/rows.ts";
-import { ranMs } from "../state/task-state.ts";
+import { compareByAge } from "../state/task-age.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import { hasCallers } from "./callers.ts";
-import { databaseDirectories } from "./database-servers.ts";
-import { lifetimeOf } from "./lifetime.ts";
+import { databaseDirectories, serverOf } from "./database-servers.ts";
+import { tasksOfReplica } from "./kept-containers.ts";
+import { endedByItself, lifetimeOf, rulingSpecOf } from "./lifetime.ts";
 import { readService } from "./read-service.ts";
+import { sameTasks } from "./spec-equality.ts";
 import { servicesAfter } from "./start-order.ts";
 
 /**
@@ -23,17 +24,6 @@ import { servicesAfter } from "./start-order.ts";
 export type ServiceRole = "server" | "worker" | "step" | "scheduled job";
 
 type Named = Pick<Service, "id" | "spec">;
-
-/**
- * A task that exits with 0 within this time counts as a step, even if it has listened on a port, as a
- * database does during its setup.
- */
-const STEP_MS = 10 * MS_PER_MINUTE;
-/**
- * A task that exits with 0 after this time was not a step. A worker opens no port, so only its run time
- * tells it from a step.
- */
-const LONGEST_STEP_MS = 180 * MS_PER_MINUTE;
 
 /** The role of a service. What its spec declares has priority over what its tasks have done. */
 export function roleOf(view: StateView, service: Named): ServiceRole {
@@ -60,31 +50,52 @@ export function runsContinuously(spec: ServiceSpec | undefined): boolean {
 
 /** Whether the last task has exited with 0, and is not meant to start again. */
 function hasFinished(view: StateView, { id, spec }: Named): boolean {
-  const { isCompose, startsFirst } = readService(spec);
+  const { isCompose, startsFirst, restart } = readService(spec);
   // `once` means that a task that exits with 0 is not followed by another.
   if (lifetimeOf(spec) !== "once") return false;
   // With the update order start-first, an earlier task may still serve although the last one has ended.
   // That does not matter in a compose project, where a server with this order never has the lifetime
   // `once`.
   if (startsFirst && !isCompose) return false;
-  const [last] = view.tasksOfService(id).toSorted((a, b) => b.createdAtMs - a.createdAtMs);
+  // A script whose new version has failed for good is still a step, so a rollback does not repeat it.
+  const hasFailedForGood = (task: Task): boolean =>
+    restart.condition === "none" && task.status.state === "failed" && endedByItself(task);
+  const last = view
+    .tasksOfService(id)
+    .toSorted(compareByAge)
+    .findLast(task => !hasFailedForGood(task));
   return last?.status.state === "complete" && !isUnexpectedExit(view, last);
 }
 
 /**
- * Whether a task that exited with 0 was a server or worker rather than a step, and nothing restarts it. A
- * stopped database exits with 0 too. The task counts as no step if it ran for `STEP_MS` and has had
- * clients, or if it ran for `LONGEST_STEP_MS`.
+ * Whether a task that exited with 0 was a server or worker rather than a step, and nothing restarts it. How
+ * long it ran does not matter: an import may take hours, and a server may exit at once.
  */
 export function isUnexpectedExit(view: StateView, task: Task): boolean {
-  if (task.status.state !== "complete" || ranMs(task) < STEP_MS) return false;
-  const spec = specOfTask(view, task)?.spec;
-  const service = readService(spec);
-  const { isJob, isCompose, stateful } = service;
-  const hadClients = hasCallers(service, { keepsData: stateful, tasks: isCompose ? [task] : [] });
-  const wasNoStep = hadClients || ranMs(task) >= LONGEST_STEP_MS;
+  if (task.status.state !== "complete") return false;
+  const spec = rulingSpecOf(view, task);
   // A job is meant to end. With a lifetime other than `once`, the task is restarted anyway.
-  return wasNoStep && !isJob && lifetimeOf(spec) === "once";
+  if (spec === undefined || !runsContinuously(spec) || lifetimeOf(spec) !== "once") return false;
+  const service = readService(spec);
+  // A step may listen too, as on a debugger's port, so a port counts only beside a second sign.
+  const isCalled =
+    service.stateful ||
+    serverOf(service) !== undefined ||
+    view.dependentsOf(task.serviceName).length > 0;
+  return (
+    hasCallers(service, { tasks: isCalled ? [task] : [] }) ||
+    (service.mayFinish && followsRunningVersion(view, task, spec))
+  );
+}
+
+/** Whether the version that the replica had before this task's never ended by itself, but was replaced. */
+function followsRunningVersion(view: StateView, task: Task, spec: ServiceSpec): boolean {
+  const isOfOtherVersion = (other: Task): boolean =>
+    !sameTasks(specOfTask(view, other)?.spec ?? spec, spec, task.slot);
+  const previous = tasksOfReplica(view, task).findLast(
+    other => compareByAge(other, task) < 0 && other.runningSinceMs > 0 && isOfOtherVersion(other),
+  );
+  return previous !== undefined && !endedByItself(previous);
 }
 
 /** Whether the service looks like a migration, but is not a job, so that no release waits for its end. */

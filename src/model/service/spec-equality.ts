@@ -87,8 +87,8 @@ function inFirstSlot(spec: ServiceSpec): ServiceSpec {
 /** Whether an update from one spec to the other changes nothing. */
 export function sameService(a: ServiceSpec, b: ServiceSpec): boolean {
   const nonContainerFields = ({ TaskTemplate, ...spec }: ServiceSpec): ServiceSpec => {
-    const { Placement } = TaskTemplate ?? {};
-    return { ...spec, ...(Placement && { TaskTemplate: { Placement } }) };
+    const { Placement = {}, RestartPolicy } = TaskTemplate ?? {};
+    return { ...spec, TaskTemplate: { Placement, RestartPolicy: withDefaults(RestartPolicy) } };
   };
   return (
     sameContainerFields(a, b) &&
@@ -105,17 +105,18 @@ function containerFields(spec: ServiceSpec): object {
   const { TaskTemplate, Networks, EndpointSpec, Labels } = spec;
   const { Placement: _where, ContainerSpec, RestartPolicy, ...task } = TaskTemplate ?? {};
   const { PullOptions: _credentials, Mounts, ...container } = ContainerSpec ?? {};
+  const { takesNewRestartPolicy, usesIngress } = readService(spec);
   return {
     TaskTemplate: {
       ...task,
-      RestartPolicy: withDefaults(RestartPolicy),
+      RestartPolicy: takesNewRestartPolicy ? undefined : withDefaults(RestartPolicy),
       ContainerSpec: { ...container, Mounts: inOrder(Mounts) },
     },
     Networks,
     EndpointSpec,
     Labels: taskLabels(Labels),
     // When a service gets its first `swarmd.host`, its tasks must be replaced to join the ingress network.
-    isOnIngress: readService(spec).usesIngress,
+    isOnIngress: usesIngress,
   };
 }
 

@@ -10,11 +10,12 @@ import type { Change, RowEvent } from "../../model/state/change.ts";
 import { earliest, type Plan, type PlanContext, type Planner } from "../../model/state/planner.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
-import { type StateView, specOfTask } from "../../model/state/view.ts";
+import type { StateView } from "../../model/state/view.ts";
 import { countedFailures } from "../../scheduler/core/failures.ts";
 import { DirtyCheck } from "./dirty.ts";
 import { groupBySlot, type Slot, slotKindOf } from "./draft.ts";
 import { nodeOf } from "./nodes.ts";
+import { taskRestartPolicy } from "./restart-delay.ts";
 import { isUpdating } from "./update.ts";
 import { evidenceOf } from "./update-progress.ts";
 
@@ -193,7 +194,7 @@ function expiredOf(
   if (newest === undefined) return [];
   // The new task still has to take over the addresses of the previous one.
   if (newest.stateful === true && newest.status.state === "new") return [];
-  const { maxAttempts } = readService(specOfTask(view, newest)?.spec).restart;
+  const { maxAttempts } = taskRestartPolicy(view, newest);
   const keep = maxAttempts > 0 ? Math.max(limit, maxAttempts + 1) : limit;
   const ids: string[] = [];
   for (const task of slot.tasks) {

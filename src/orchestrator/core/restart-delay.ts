@@ -1,11 +1,11 @@
-import { endedByItself, ranBriefly } from "../../model/service/lifetime.ts";
+import { endedByItself, ranBriefly, rulingSpecOf } from "../../model/service/lifetime.ts";
 import { type RestartPolicyMs, readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { compareByAge } from "../../model/state/task-age.ts";
-import { type StateView, specOfTask } from "../../model/state/view.ts";
+import type { StateView } from "../../model/state/view.ts";
 
 export function taskRestartPolicy(view: StateView, task: Task): RestartPolicyMs {
-  return readService(specOfTask(view, task)?.spec).restart;
+  return readService(rulingSpecOf(view, task)).restart;
 }
 
 /** The restart delay grows after this number of fast failures in a row. */

@@ -1,4 +1,4 @@
-import { endedByItself } from "../../model/service/lifetime.ts";
+import { endedByItself, hasExited } from "../../model/service/lifetime.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { compareByAge } from "../../model/state/task-age.ts";
@@ -28,7 +28,7 @@ function restartsBefore(task: Task, slot: Slot, windowMs: number): number {
 export function shouldRestart(view: StateView, task: Task, slot: Slot): boolean {
   const policy = taskRestartPolicy(view, task);
   if (policy.condition === "none")
-    return !endedByItself(task) && readService(specOfTask(view, task)?.spec).outlivesHosts;
+    return !hasExited(task) && readService(specOfTask(view, task)?.spec).outlivesHosts;
   if (policy.condition === "on-failure" && task.status.state === "complete") return false;
   if (!endedByItself(task) || policy.maxAttempts === 0) return true;
   return restartsBefore(task, slot, policy.windowMs) < policy.maxAttempts;

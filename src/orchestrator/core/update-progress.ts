@@ -1,5 +1,12 @@
-import { endedByItself, hasCrashed, lifetimeOf } from "../../model/service/lifetime.ts";
+import {
+  endedByItself,
+  hasCrashed,
+  LOOP_CRASHES,
+  lifetimeOf,
+  rulingSpecOf,
+} from "../../model/service/lifetime.ts";
 import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
+import { isUnexpectedExit } from "../../model/service/role.ts";
 import { firstVersionOfUpdate, type Node, type Task } from "../../model/state/rows.ts";
 import { compareByAge } from "../../model/state/task-age.ts";
 import { compareTaskStates, isTerminal, isWanted, ranMs } from "../../model/state/task-state.ts";
@@ -175,7 +182,8 @@ function awaitsHome(draft: ServiceDraft, task: Task): boolean {
 
 /**
  * The task by which the update judges the slot: the first task that the update has created. Tasks that
- * were lost with their node or ended at an unknown time say nothing about the spec, and are skipped.
+ * were lost with their node or ended at an unknown time say nothing about the spec, and are skipped. So are
+ * the first tasks that ask for a restart.
  */
 function judgedTask(draft: ServiceDraft, slot: Slot, policy: UpdatePolicy): Task | undefined {
   const firstVersion = firstVersionOfUpdate(draft.service);
@@ -185,7 +193,22 @@ function judgedTask(draft: ServiceDraft, slot: Slot, policy: UpdatePolicy): Task
       mayBeJudged(task) &&
       (endedByItself(task) || !isAway(draft.view, task)),
   );
-  return tasks.find(task => !hasEndedUnseen(draft, task, policy)) ?? tasks.at(-1);
+  const restarts = tasks.filter(task => asksForRestart(draft, task, policy));
+  const excused = restarts.slice(0, LOOP_CRASHES - 1);
+  const counts = (task: Task): boolean =>
+    !excused.includes(task) && !hasEndedUnseen(draft, task, policy);
+  return tasks.find(counts) ?? tasks.at(-1);
+}
+
+/**
+ * Whether the task exited early with 0, and its policy starts it again. Workers do that on request, as for
+ * Laravel's `queue:restart`, so it is a failure only if it keeps happening.
+ */
+function asksForRestart({ view }: ServiceDraft, task: Task, { monitorMs }: UpdatePolicy): boolean {
+  if (task.status.state !== "complete" || ranMs(task) > monitorMs) return false;
+  const spec = rulingSpecOf(view, task);
+  const { mayFinish, restart } = readService(spec);
+  return mayFinish && restart.condition === "any" && lifetimeOf(spec) === "always";
 }
 
 /**
@@ -207,13 +230,13 @@ function mayBeJudged(task: Task): boolean {
 
 /**
  * The tasks of the slot that must not be deleted as old history while an update runs: the judged task, and
- * the task that it replaced. If the first new task is lost with its node, the second one is judged instead,
- * so both are kept.
+ * the task that it replaced. The first new tasks may be skipped (`judgedTask`), so their successors are
+ * kept too.
  */
 export function evidenceOf(check: DirtyCheck, slot: Slot): readonly (Task | undefined)[] {
   const first = slot.tasks
     .filter(task => task.specVersion >= firstVersionOfUpdate(check.service) && mayBeJudged(task))
-    .slice(0, 2);
+    .slice(0, LOOP_CRASHES);
   const judged = first[0] ?? startingTask(check, slot);
   if (judged === undefined) return [];
   const isReplaced = (task: Task): boolean => compareByAge(task, judged) < 0 && check.isDirty(task);
@@ -237,11 +260,12 @@ function resultIn(draft: ServiceDraft, slot: Slot, task: Task, policy: UpdatePol
   if (endedByItself(task)) {
     const early = runningSinceMs === 0 || endedAtMs - runningSinceMs <= policy.monitorMs;
     // Swarm mode counts every early exit as a failure. A compose service may be meant to do its work once and
-    // exit with 0, so its exit counts only if it crashed, or if it is a server that should always run.
+    // exit with 0, so its exit counts only if it crashed, or if it should have kept running.
     const spec = draft.specOf(task.specVersion);
     const { mayFinish, startsFirst } = readService(spec);
     const isServer = startsFirst && lifetimeOf(spec) === "always";
-    const isFault = !mayFinish || isServer || hasCrashed(draft.view, task);
+    const isFault =
+      !mayFinish || isServer || hasCrashed(draft.view, task) || isUnexpectedExit(draft.view, task);
     return settled(runningSinceMs || endedAtMs, early && isFault ? "ended" : null);
   }
   if (runningSinceMs > 0) return settled(runningSinceMs, null);

@@ -1,6 +1,7 @@
 import t, { type Test } from "tap";
-import { printAddresses } from "../../../cli/compose/addresses.ts";
+import { printAddresses, warnOfRunningSteps } from "../../../cli/compose/addresses.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { readIn, writeProject } from "../../support/project-files.ts";
 
 const SITE = { host: "a.example", path: "", service: "shop_web", serviceId: "web", problem: "" };
 const WRONG = { ...SITE, target: 3000, otherPorts: [8080] };
@@ -43,13 +44,22 @@ t.test("a port may open late, and sites of other projects do not count", async t
 t.test("the end names a failing site, and a step for which nothing has waited", async t => {
   const Spec = { Name: "shop_migrate", TaskTemplate: { RestartPolicy: { Condition: "none" } } };
   const { socket } = await fakeDaemon(t, {
-    "GET /services": [{ ID: "migrate", Spec }],
+    "GET /services": [
+      { ID: "migrate", Spec },
+      { ID: "worker", Spec: { ...Spec, Name: "shop_worker" } },
+    ],
     "GET /tasks": [{ Status: { State: "running" } }],
   });
   const notes = ["a.example answers with 500"];
+  const file = 'name: shop\nservices: {migrate: {image: a, restart: "no"}, worker: {image: a}}';
+  const project = await readIn(writeProject(t, { "compose.yaml": file }));
   const { out, err } = await runProgram(socket, ["up"], (program, context) => {
-    program.command("up").action(() => printAddresses(context, "shop", {}, notes));
+    program.command("up").action(async () => {
+      await printAddresses(context, "shop", {}, notes);
+      await warnOfRunningSteps(context, project);
+    });
   });
   t.equal(out, "shop is deployed, but a.example answers with 500\n");
   t.match(err, /migrate still runs.*replicated-job/);
+  t.notMatch(err, "worker");
 });

@@ -60,18 +60,26 @@ function track(directory: string, ...paths: string[]): string {
   return directory;
 }
 
-t.test("a project that 0.3.0 has deployed has no changes", async t => {
-  const { host } = await aHost(t, "20.10.24");
-  const recorded = join(import.meta.dirname, "../../golden/project/specs-0.3.json");
-  const specs: ServiceSpec[] = JSON.parse(readFileSync(recorded, "utf8"));
-  const directory = writeEarlierProject(t);
-  // The host needs the image of state.db, which only a first deployment packs.
-  await host.specsOf(directory);
-  host.deployed = specs;
-  t.strictSame(await host.specsOf(directory), specs);
-  for (const spec of specs) await host.startTask(spec);
-  t.strictSame(await host.specsOf(directory), specs, "also with the answers of its volumes");
-});
+t.test(
+  "a project that 0.3.0 has deployed changes only the restart policy of its workers",
+  async t => {
+    const { host } = await aHost(t, "20.10.24");
+    const recorded = join(import.meta.dirname, "../../golden/project/specs-0.3.json");
+    const specs: ServiceSpec[] = JSON.parse(readFileSync(recorded, "utf8"));
+    const directory = writeEarlierProject(t);
+    // The host needs the image of state.db, which only a first deployment packs.
+    await host.specsOf(directory);
+    host.deployed = specs;
+    const RestartPolicy = { Condition: "none" };
+    const expected = specs.map(spec => ({
+      ...spec,
+      TaskTemplate: { ...spec.TaskTemplate, RestartPolicy },
+    }));
+    t.strictSame(await host.specsOf(directory), expected);
+    for (const spec of specs) await host.startTask(spec);
+    t.strictSame(await host.specsOf(directory), expected, "also with the answers of its volumes");
+  },
+);
 
 t.test(
   "a missing directory hides the files of the image, unless it is deployed otherwise",

@@ -381,6 +381,29 @@ networks: {default: {driver: bridge, internal: true}, proxy: {external: true}, l
   t.strictSame(externalNetworks, ["proxy"]);
 });
 
+t.test("without restart, only a server starts again after a failure", async t => {
+  const again = {
+    published: '{image: a, ports: ["8000:80"]}',
+    site: "{image: a, labels: {swarmd.host: a.example}}",
+    called: "{image: a}",
+    cache: "{image: redis, command: --save 60 1}",
+    db: "{image: mariadb}",
+    watched: "{image: a, labels: {swarmd.live: 'tcp://:80'}}",
+    limited: "{image: a, deploy: {restart_policy: {max_attempts: 3}}}",
+  };
+  const once = {
+    script: "{image: a, depends_on: [called]}",
+    dump: "{image: mariadb, command: mariadb-dump shop}",
+    nightly: "{image: a, expose: [80], labels: {swarmd.cron: '@daily'}}",
+    stated: '{image: a, ports: ["8001:80"], restart: "no"}',
+  };
+  const lines = Object.entries({ ...again, ...once }).map(([name, text]) => `  ${name}: ${text}`);
+  const { spec } = await translated(t, `services:\n${lines.join("\n")}`);
+  const conditionOf = (name: string) => spec(name).TaskTemplate?.RestartPolicy?.Condition;
+  for (const name of Object.keys(again)) t.equal(conditionOf(name), "on-failure", name);
+  for (const name of Object.keys(once)) t.equal(conditionOf(name), "none", name);
+});
+
 t.test("restarts, steps and health", async t => {
   const { spec, container } = await translated(
     t,
@@ -397,7 +420,7 @@ t.test("restarts, steps and health", async t => {
   const conditions = ["app", "db", "migrate", "once"].map(
     name => spec(name).TaskTemplate?.RestartPolicy?.Condition,
   );
-  t.strictSame(conditions, ["on-failure", "any", "none", "none"]);
+  t.strictSame(conditions, ["none", "any", "none", "none"]);
   t.strictSame(spec("migrate").Mode, { ReplicatedJob: {} });
   t.strictSame(container("db").Healthcheck, {});
   t.strictSame(container("app").Command, [""]);
@@ -547,7 +570,7 @@ networks: {default: {driver_opts: {com.docker.network.bridge.name: br0}}}`,
     "service app: publishes port 8000, the first of 8000-8003",
     "service app: joins the project's default network instead of the host's bridge",
     "network default: it is an overlay network. Ignoring com.docker.network.bridge.name",
-    "services without restart start again after a failure: app",
+    "servers without restart start again after a failure: app",
   ]);
 });
 

@@ -2,7 +2,12 @@ import { NO_IDS } from "../../../base/ids.ts";
 import { MS_PER_MINUTE, NS_PER_MS } from "../../../base/units.ts";
 import type { ServiceCondition } from "../../../model/answers/service-report.ts";
 import type { ServiceVerdict } from "../../../model/answers/verdict.ts";
-import { hasCrashed, lifetimeOf } from "../../../model/service/lifetime.ts";
+import {
+  hasCrashed,
+  LOOP_CRASHES,
+  lifetimeOf,
+  rulingSpecOf,
+} from "../../../model/service/lifetime.ts";
 import { isRepeated } from "../../../model/service/proven.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { replicasOf } from "../../../model/service/replicas.ts";
@@ -40,8 +45,6 @@ import { serviceStatus } from "./status.ts";
 /** Starts, restarts and moves of tasks may take this long. */
 export const SHORT_MS = 2 * MS_PER_MINUTE;
 export const RECENT_MS = 10 * MS_PER_MINUTE;
-/** Programs often crash once or twice while their database starts. */
-const LOOP_CRASHES = 3;
 /** A crash loop is over once a task has run this long, and twice as long as any of the crashed tasks. */
 const RECOVERY_MS = 30_000;
 /** The tolerated clock skew. Followers also compute verdicts, with their own clocks. */
@@ -147,7 +150,7 @@ export function works({ state }: Pick<ServiceVerdict, "state">): boolean {
 function completedTaskOf({ view, nowMs }: ServiceDraft, { tasks }: Slot): Task | null {
   const last = tasks.findLast(({ startAfterMs }) => startAfterMs <= nowMs);
   const isComplete = last?.status.state === "complete" && !isUnexpectedExit(view, last);
-  return isComplete && lifetimeOf(specOfTask(view, last)?.spec) !== "always" ? last : null;
+  return isComplete && lifetimeOf(rulingSpecOf(view, last)) !== "always" ? last : null;
 }
 
 /** Drops the rejected tasks of a replica that are older than its last task that started. */

@@ -152,7 +152,7 @@ t.test("a worker that exits with 0 at once, again and again, is not deployed", a
   await cluster.up({ worker: { image: "worker:step" } });
   await cluster.pass().up({ worker: { image: "worker:1" } });
   await cluster.pass(15).up({ worker: { image: "worker:step" } });
-  t.match(await cluster.pass(15).history(), exactly([/failed/, /deployed/, /rolled back/]));
+  t.match(await cluster.pass().history(), exactly([/failed/, /deployed/, /rolled back/]));
   t.strictSame(cluster.runs(), ["worker worker:1"]);
 });
 
@@ -483,7 +483,10 @@ t.test("a one-off job waits for its client, is not a release, and is removed lat
 
 t.test("a deployment starts a server that was stopped, but no long step again", async t => {
   const cluster = new ProjectCluster();
-  const services = { db: { restart: "on-failure" }, load: { restart: "on-failure" } } as const;
+  const services = {
+    db: { image: "postgres", restart: "on-failure" },
+    load: { restart: "on-failure" },
+  } as const;
   await cluster.up(services);
   cluster.pass(15).clock.advance(3_600_000);
   for (const { id, serviceName } of cluster.store.view.table("tasks").unordered()) {
@@ -491,7 +494,7 @@ t.test("a deployment starts a server that was stopped, but no long step again", 
     cluster.store.put({ op: "taskStatus", id, status });
   }
   await cluster.pass(1).up(services);
-  t.strictSame(cluster.pass(15).runs(), ["db app:1"]);
+  t.strictSame(cluster.pass(15).runs(), ["db postgres"]);
   t.match(await cluster.history(), exactly([/deployed/, /deployed/]));
 });
 

@@ -10,6 +10,7 @@ import { problemsFor } from "../../../../src/features/status/core/problems/sight
 import type { BackupView } from "../../../../src/model/answers/bucket-views.ts";
 import type { SiteView } from "../../../../src/model/answers/edge-view.ts";
 import type { Problem } from "../../../../src/model/answers/problem.ts";
+import type { ServiceSpec } from "../../../../src/model/api/service-spec.ts";
 import { readNodeDescription } from "../../../../src/model/node/node-report.ts";
 import { BUCKET_ID } from "../../../../src/model/state/bucket-rows.ts";
 import type { Release } from "../../../../src/model/state/release-rows.ts";
@@ -240,31 +241,25 @@ t.test("a global service that has given up on a host is missing there", async t 
 });
 
 t.test("a step that has completed and is not restarted is not missing", async t => {
-  const ended = (ranMs: number, status = {}, Labels = {}): readonly string[] => {
-    const cluster = new Cluster({ spec: aSpec("web", { ...ONCE, Labels }) });
+  const ended = (ranMs: number, status = {}, more: ServiceSpec = {}): readonly string[] => {
+    const cluster = new Cluster({ spec: aSpec("web", { ...ONCE, ...more }) });
     const runningSinceMs = cluster.clock.nowMs() - ranMs;
     return cluster
       .addFailed({ status: aStatus("complete", status), runningSinceMs })
       .after(3)
       .lines();
   };
-  t.strictSame(ended(5_000), []);
-  t.strictSame(ended(3_600_000), []);
-  t.match(
-    ended(86_400_000),
-    exactly([/^urgent: web has 0 of 1 task/]),
-    "a worker that was stopped is",
-  );
-  t.strictSame(
-    ended(3_600_000, { listening: [5432] }),
-    [],
-    "ports count only in a compose project",
-  );
-  t.match(
-    ended(3_600_000, { listening: [5432] }, { "swarmd.compose": "true" }),
-    exactly([/^urgent: web has 0 of 1 task/]),
-    "a server that was stopped is",
-  );
+  const listens = { listening: [5432] };
+  const database = { TaskTemplate: { ...ONCE.TaskTemplate, ContainerSpec: { Image: "postgres" } } };
+  const published = { EndpointSpec: { Ports: [{ TargetPort: 80 }] } };
+  const isMissing = exactly([/^urgent: web has 0 of 1 task: exited with 0; its restart policy/]);
+  for (const ranMs of [5_000, 86_400_000]) {
+    t.strictSame(ended(ranMs), []);
+    t.strictSame(ended(ranMs, listens), [], "a script may listen");
+    t.strictSame(ended(ranMs, {}, database), [], "a script may have the image of a database");
+    t.match(ended(ranMs, listens, database), isMissing, "a database that was stopped is");
+    t.match(ended(ranMs, {}, published), isMissing, "a server that was stopped is");
+  }
 });
 
 t.test("a host that is away is the cause of what its services lack", async t => {

@@ -101,7 +101,12 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   const { running, wanted, missing, notServing, isShort } = verdict;
   if (missing === 0) return null;
   const reason = notServing.find(({ status }) => status.err !== "")?.status.err ?? "";
-  const detail = service.startWait?.reason || reason || lastFailure(sinceLastRuns(tasks));
+  // No task will follow, so there is no start to wait for.
+  const hasEnded = verdict.condition === "exited" && notServing.length === 0;
+  const failure = lastFailure(sinceLastRuns(tasks));
+  const detail = hasEnded
+    ? `${failure || "exited with 0"}; its restart policy does not start it again`
+    : service.startWait?.reason || reason || failure;
   // `isShort` is set once tasks are missing for longer than a start may take. Until then, only a known
   // reason is worth a note.
   if (!isShort && detail === "") return null;
@@ -116,7 +121,7 @@ function shortage(view: StateView, service: Service, verdict: Verdict): Finding 
   const severity = running === 0 ? "urgent" : "warning";
   return {
     kind: "tasks",
-    level: isShort || isDrainedOut || isStranded ? severity : "note",
+    level: isShort || hasEnded || isDrainedOut || isStranded ? severity : "note",
     text: `${name} has ${running} of ${plural(wanted, "task")}`,
     detail: detail || (notServing[0]?.status.message ?? ""),
     command,
