@@ -1,6 +1,5 @@
 import { sleep } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { Sites } from "../../control/core/services/sites.ts";
 import { needsAttention } from "../../model/answers/problem.ts";
 import { askAll, type QuestionCarrier } from "../../model/node/ask.ts";
 import {
@@ -13,7 +12,7 @@ import type { Question } from "../../model/node/questions.ts";
 import type { DutyDeps } from "../../state/on-changes.ts";
 import { askTraffic } from "../edge/core/site-traffic.ts";
 import type { ManagerHealth } from "./core/problems/hosts.ts";
-import { noteEvent, ofProblem, siteOutages } from "./core/state-incidents.ts";
+import { noteEvent, ofProblem } from "./core/state-incidents.ts";
 import { IncidentJournal } from "./history/core/incident-journal.ts";
 import { latestRecords } from "./history/core/incident-views.ts";
 import { findProblems } from "./problems.ts";
@@ -90,7 +89,7 @@ export class IncidentWatch {
         text: "There is no leader",
         detail: "",
         owner: "",
-        amount: 0,
+        amount: 1,
       },
       period,
     );
@@ -104,8 +103,7 @@ export class IncidentWatch {
       { nowMs: clock.nowMs(), managers: managers() },
       traffic,
     ).filter(needsAttention);
-    const sites = new Sites(store.view, clock.nowMs()).all();
-    this.#problems = [...problems.map(ofProblem), ...siteOutages(sites, store.view)];
+    this.#problems = problems.map(ofProblem);
   }
 
   /** Tells the journal that the last problems found still exist. One that is no longer among them ends. */

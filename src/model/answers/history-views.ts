@@ -9,6 +9,8 @@ export interface IncidentView
   extends Pick<Incident, "kind" | "text" | "detail" | "owner" | "atMs" | "untilMs"> {
   /** `unknown`: the recording stopped before the incident ended. */
   readonly state: "ended" | "lasting" | "unknown";
+  /** Set for a problem that was not urgent. Such a problem can last for months. */
+  readonly isWarning?: true;
   /** The command that prints the logs of that time. */
   readonly command: string;
 }

@@ -45,6 +45,7 @@ export type ProblemKind =
   | "socket"
   | "http2"
   | "key"
+  | "outage"
   | "site"
   | "errors"
   | "replica"
@@ -57,6 +58,11 @@ export function needsAttention({ level }: Problem): boolean {
   return level !== "note";
 }
 
+/** Whether a site has no task, or serves almost none of its visitors. Such problems are listed first. */
+export function isOutage({ kind, key, level }: Problem): boolean {
+  return kind === "outage" || (level === "urgent" && key.startsWith("errors/"));
+}
+
 /** If a problem has more consequences than this, only their number is shown. */
 const CONSEQUENCES_SHOWN = 2;
 /** For each `Problem.cause`, the kinds of problem that report that cause itself. */
@@ -65,11 +71,17 @@ const CAUSES: Readonly<Record<string, readonly ProblemKind[]>> = {
   sick: ["condition"],
 };
 
+export interface ProblemGroup {
+  readonly problem: Problem;
+  /** The problems that follow from it and need attention. */
+  readonly consequences: readonly Problem[];
+}
+
 /**
- * Folds the consequences of a host's problem into that problem's detail, for display. For example, a
- * service that lacks tasks because a host is down is listed under that host.
+ * Puts the consequences of a host's problem under that problem. For example, a service that lacks tasks
+ * because a host is down is listed under that host.
  */
-export function byCause(problems: readonly Problem[]): readonly Problem[] {
+export function groupsOf(problems: readonly Problem[]): readonly ProblemGroup[] {
   // The *root* of a cause is the first problem that reports it. It gets all consequences of that cause.
   const roots = new Map(
     Object.entries(CAUSES).map(([cause, kinds]) => [
@@ -77,13 +89,19 @@ export function byCause(problems: readonly Problem[]): readonly Problem[] {
       problems.find(({ kind }) => kinds.includes(kind)),
     ]),
   );
-  // Problems of the whole cluster, and those whose cause is not reported, have no root and stand alone.
-  const byRoot = Map.groupBy(problems, ({ cause = "", owner }) =>
-    owner === "" ? undefined : roots.get(cause),
+  // Outages, problems of the whole cluster, and those whose cause is not reported stand alone.
+  const byRoot = Map.groupBy(problems, problem =>
+    problem.owner === "" || isOutage(problem) ? undefined : roots.get(problem.cause ?? ""),
   );
-  const standalone = byRoot.get(undefined) ?? [];
-  return standalone.map(problem => {
-    const consequences = (byRoot.get(problem) ?? []).filter(needsAttention);
+  return (byRoot.get(undefined) ?? []).map(problem => ({
+    problem,
+    consequences: (byRoot.get(problem) ?? []).filter(needsAttention),
+  }));
+}
+
+/** Folds the consequences of each problem into its detail, for a terminal. */
+export function byCause(problems: readonly Problem[]): readonly Problem[] {
+  return groupsOf(problems).map(({ problem, consequences }) => {
     // Leaves out backup problems, because the host's problem already has advice about its backups.
     const listed = consequences.filter(({ kind }) => kind !== "backup");
     const texts =

@@ -1,11 +1,9 @@
 import { listed } from "../../../base/text.ts";
 import { nodeHostname } from "../../../control/core/lookup.ts";
-import type { SiteView } from "../../../model/answers/edge-view.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { figureText, type Period } from "../../../model/node/figures.ts";
 import type { Occurrence } from "../../../model/node/incidents.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
-import { routeKey } from "../../../model/service/options/host-names.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Backup } from "../../../model/state/bucket-rows.ts";
 import type { RowEvent } from "../../../model/state/change.ts";
@@ -14,7 +12,6 @@ import { releasesOf } from "../../../model/state/releases.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { Standby } from "../../../model/state/standby-rows.ts";
-import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { timeOfDay } from "../../../model/text/durations.ts";
 import { FAILURES_APART_MS, type IncidentJournal } from "../history/core/incident-journal.ts";
@@ -49,34 +46,6 @@ export function noteEvent(
 export function ofProblem({ key: topic, level, text, detail, owner, cause }: Problem): Occurrence {
   const kind = cause ? "consequence" : "problem";
   return { topic, kind, text, detail, owner, amount: Number(level === "urgent") };
-}
-
-/** Sites without a running task. `swarmd status` has only a note for them, but their visitors notice. */
-export function siteOutages(sites: readonly SiteView[], view: StateView): readonly Occurrence[] {
-  const down = sites.filter(
-    site =>
-      site.running === 0 && site.wanted > 0 && !site.isInMaintenance && site.redirect === undefined,
-  );
-  return [...Map.groupBy(down, ({ serviceId }) => serviceId)].flatMap(
-    ([id, [site]]): Occurrence | [] => {
-      if (site === undefined || isRoutineStart(view.tasksOfService(id))) return [];
-      const { problem: detail, service: owner } = site;
-      const text = `${routeKey(site)} is down`;
-      return { topic: `outage/${id}`, kind: "problem", text, detail, owner, amount: 1 };
-    },
-  );
-}
-
-/**
- * Whether the site starts for the first time, or the reverse proxy holds its visitors' requests until a
- * replacement task is ready (`clientWait`).
- */
-function isRoutineStart(tasks: readonly Task[]): boolean {
-  const isAlive = (task: Task): boolean =>
-    isWanted(task.desiredState) && !isTerminal(task.status.state);
-  const isFirst = (task: Task): boolean =>
-    isAlive(task) && task.runningSinceMs === 0 && !task.fastFailures;
-  return tasks.every(isFirst) || tasks.some(task => isAlive(task) && task.clientWait);
 }
 
 type Found = Omit<Occurrence, "detail" | "amount"> & Partial<Occurrence & Period>;

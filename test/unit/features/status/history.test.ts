@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import t from "tap";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { MS_PER_MINUTE } from "../../../../src/base/units.ts";
-import { noteEvent, siteOutages } from "../../../../src/features/status/core/state-incidents.ts";
+import { noteEvent } from "../../../../src/features/status/core/state-incidents.ts";
 import { IncidentJournal } from "../../../../src/features/status/history/core/incident-journal.ts";
 import { incidentViews } from "../../../../src/features/status/history/core/incident-views.ts";
 import { seriesOf } from "../../../../src/features/status/history/core/series.ts";
@@ -21,7 +21,6 @@ import { never } from "../../../support/control-calls.ts";
 import { eventually } from "../../../support/eventually.ts";
 import { HISTORY_START_MS, HistoryHost } from "../../../support/history-host.ts";
 import { ProjectCluster } from "../../../support/project-cluster.ts";
-import { aStatus, aTask } from "../../../support/rows.ts";
 
 const site = (values: Values, name = "shop.test"): Measured => ({
   kind: "site",
@@ -288,30 +287,5 @@ t.test("a problem that returns or becomes another one has its own time", async t
       [20_000, 20_000, "m1 has lost db", "round 2"],
       [40_000, 40_000, "m1 has lost db", "round 4"],
     ],
-  );
-});
-
-t.test("a site without a ready task is down, unless that is intended", async t => {
-  const down = { host: "shop.test", path: "", serviceId: "s", running: 0, wanted: 1 };
-  const { store } = new ProjectCluster();
-  const texts = (more: object) =>
-    siteOutages([{ ...down, ...more } as never], store.view).map(one => one.text);
-  const row = aTask({ id: "old", serviceId: "s", status: aStatus("starting") });
-  store.put({ op: "create", table: "tasks", row });
-  t.strictSame(texts({}), [], "its first start");
-  store.put(
-    { op: "taskStatus", id: "old", status: aStatus("shutdown") },
-    {
-      op: "create",
-      table: "tasks",
-      row: { ...row, id: "new", clientWait: { ports: [80], untilMs: 1 } },
-    },
-  );
-  t.strictSame(texts({}), [], "its visitors wait");
-  store.put({ op: "taskStatus", id: "new", status: aStatus("failed") });
-  t.strictSame(texts({}), ["shop.test is down"]);
-  t.strictSame(
-    [{ running: 1 }, { wanted: 0 }, { isInMaintenance: true }, { redirect: "a" }].flatMap(texts),
-    [],
   );
 });

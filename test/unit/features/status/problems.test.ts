@@ -438,7 +438,7 @@ t.test("updates, runs and data", async t => {
 });
 
 t.test("a site whose only task has been starting for a minute is a problem", async t => {
-  const cluster = new Cluster().add({ status: aStatus("starting") });
+  const cluster = new Cluster().add({ status: aStatus("starting"), runningSinceMs: 0 });
   const sites = [{ ...SITE, running: 0, problem: "no task is ready" }];
   t.strictSame(cluster.lines({ sites }), ["note: a.test has a problem: no task is ready"]);
   t.strictSame(cluster.after(1).lines({ sites }), [
@@ -446,14 +446,47 @@ t.test("a site whose only task has been starting for a minute is a problem", asy
   ]);
 });
 
+t.test("a site without a ready task is down, unless that is intended", async t => {
+  const outages = (cluster: Cluster, more: Partial<SiteView> = {}): readonly string[] =>
+    cluster
+      .problems({ sites: [{ ...SITE, running: 0, ...more }] })
+      .filter(({ kind }) => kind === "outage")
+      .map(({ level, text }) => `${level}: ${text}`);
+  const starting = { status: aStatus("starting"), runningSinceMs: 0 };
+  const down = ["urgent: a.test is down"];
+  t.strictSame(outages(new Cluster().add(starting)), [], "its first start");
+  t.strictSame(outages(new Cluster().add(starting).after(2)), down, "which takes too long");
+  const replaced = new Cluster()
+    .add({ status: aStatus("shutdown"), desiredState: "shutdown" })
+    .add({ ...starting, clientWait: { ports: [80], untilMs: 1 } });
+  t.strictSame(outages(replaced), [], "its visitors wait");
+  const crashed = new Cluster().addFailed().add(starting);
+  t.strictSame(outages(crashed), down);
+  for (const more of [{ running: 1 }, { wanted: 0 }, { isInMaintenance: true }, { redirect: "a" }])
+    t.strictSame(outages(crashed, more as Partial<SiteView>), [], JSON.stringify(more));
+});
+
+t.test("a site that is down comes first, for as long as its host is down", async t => {
+  const cluster = new Cluster().add({ runningSinceMs: 1 }).setNode("w1", { status: DOWN });
+  const facts = {
+    sites: [{ ...SITE, running: 0, problem: "no task is ready" }],
+    managers: managers([], ["m1"]),
+  };
+  for (const minutes of [0, 4]) {
+    const problems = cluster.after(minutes).problems(facts);
+    const { socket } = await fakeDaemon(t, { "GET /swarmd/v1/problems": problems });
+    const { out } = await runProgram(socket, ["status"], addStatusCommand);
+    t.strictSame(out.match(/^\S.*/gm), [
+      "a.test is down",
+      "Host w1 is down",
+      "The cluster cannot lose a manager",
+    ]);
+  }
+});
+
 t.test("sites, certificates and keys", async t => {
   const cluster = new Cluster().add();
   t.strictSame(cluster.lines({ sites: [SITE] }), ["urgent: a.test has a problem: 5xx"]);
-  t.match(
-    cluster.lines({ sites: [{ ...SITE, running: 0 }] }),
-    exactly([/^note/]),
-    "its service is the problem",
-  );
 
   const nowMs = cluster.clock.nowMs();
   const span = (nodeId: string | null, days: number, left: number): Partial<ProblemFacts> => {

@@ -103,6 +103,8 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
   socket: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   http2: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   key: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
+  // Never sent, because the problem of its service or host is, with the cause.
+  outage: { sendAfterMs: Number.POSITIVE_INFINITY, mayLast: endsWhenUnlisted },
   // Gives a new site time to get its certificate.
   site: {
     sendAfterMs: 2 * MS_PER_MINUTE,

@@ -1,6 +1,6 @@
 import type { BackupView } from "../../../../model/answers/bucket-views.ts";
 import type { SiteView } from "../../../../model/answers/edge-view.ts";
-import type { Problem } from "../../../../model/answers/problem.ts";
+import { isOutage, type Problem } from "../../../../model/answers/problem.ts";
 import { lacksOnlyDaemon } from "../../../../model/state/serving.ts";
 import type { StateView } from "../../../../model/state/view.ts";
 import { homesOf } from "../../../../model/volumes/homes.ts";
@@ -52,6 +52,10 @@ export interface ProblemFacts {
 
 const LEVELS: readonly Problem["level"][] = ["urgent", "warning", "note"];
 
+function rankOf(problem: Problem): number {
+  return isOutage(problem) ? -1 : LEVELS.indexOf(problem.level);
+}
+
 /** All that needs attention in the cluster, the most urgent first (docs/operate/notifications.md). */
 export function problemsOf(view: StateView, facts: ProblemFacts): readonly Problem[] {
   const { nowMs, backups, certificates } = facts;
@@ -101,5 +105,5 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     ...receiverProblems(view),
     ...oldSwarmProblems(view),
     ...expiryProblems(view, certificates, nowMs),
-  ].sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
+  ].sort((a, b) => rankOf(a) - rankOf(b));
 }

@@ -25,7 +25,7 @@ import {
 } from "../../../../model/sites/visitor-errors.ts";
 import { hasCondition } from "../../../../model/state/conditions.ts";
 import { releasesOf } from "../../../../model/state/releases.ts";
-import type { Service } from "../../../../model/state/rows.ts";
+import type { Service, Task } from "../../../../model/state/rows.ts";
 import { isServing } from "../../../../model/state/serving.ts";
 import {
   answerText,
@@ -35,7 +35,7 @@ import {
   REDIRECT_LOOP,
 } from "../../../../model/state/site-check.ts";
 import { stackOf } from "../../../../model/state/stack-names.ts";
-import { isWanted } from "../../../../model/state/task-state.ts";
+import { isTerminal, isWanted } from "../../../../model/state/task-state.ts";
 import type { StateView } from "../../../../model/state/view.ts";
 import { plural } from "../../../../model/text/amounts.ts";
 import { rollbackCommand } from "../../../../model/text/compose-commands.ts";
@@ -49,9 +49,10 @@ import {
 import { type Suspect, suspectFor, undoNotes } from "../../../releases/core/problems.ts";
 
 /**
- * The problems of *sites*, the host names that the reverse proxy routes to services. There are four
- * causes: a fault of the site itself, an *ejected* replica that fails its checks and gets no traffic, a
- * *lockout* in which nearly all visitors get 400, 404 or an endless redirect, and server errors.
+ * The problems of *sites*, the host names that the reverse proxy routes to services. There are five
+ * causes: an *outage* in which no task runs, a fault of the site itself, an *ejected* replica that fails its
+ * checks and gets no traffic, a *lockout* in which nearly all visitors get 400, 404 or an endless redirect,
+ * and server errors.
  */
 
 /** One problem for each service and cause, however many host names it has. */
@@ -78,7 +79,7 @@ export function siteProblems(
   );
   return [...Map.groupBy(sites, ({ serviceId }) => serviceId)].flatMap(([id, own]) => {
     const service = view.table("services").get(id);
-    // If the service already has a problem with its tasks, the problems of its sites are only notes.
+    // If the service already has a problem with its tasks, the other problems of its sites are only notes.
     const isExplained = explained.has(`tasks/${id}`);
     const faulty = own.filter(({ problem }) => problem !== "");
     const faults = [
@@ -98,10 +99,54 @@ export function siteProblems(
       const isConsequence = mayBeConsequence && stacksOnDownHosts.has(stackAt(problem.owner));
       return isConsequence ? { ...problem, cause: "down" } : problem;
     };
-    const ofSites = faults.flatMap(alike => faultProblem(view, alike, nowMs));
-    const all = [...ofSites, ...ejected, ...ofVisitors].map(withCause);
-    return isExplained ? all.map(problem => ({ ...problem, level: "note" as const })) : all;
+    const isDown = (site: SiteView): boolean =>
+      lacksTasks(site) && (isExplained || !isRoutineStart(view.tasksOfService(id)));
+    const outages = faults.flatMap(alike => outageProblem(alike.filter(isDown)));
+    const ofSites = faults
+      .filter(alike => !alike.some(isDown))
+      .flatMap(alike => faultProblem(view, alike, nowMs));
+    const others = [...ofSites, ...ejected, ...ofVisitors].map(withCause);
+    return [
+      ...outages,
+      ...(isExplained ? others.map(problem => ({ ...problem, level: "note" as const })) : others),
+    ];
   });
+}
+
+/** Whether the site needs a running task, and has none. */
+function lacksTasks({ running, wanted, isInMaintenance, redirect }: SiteView): boolean {
+  return running === 0 && wanted > 0 && !isInMaintenance && redirect === undefined;
+}
+
+/**
+ * Whether the site starts for the first time, or the reverse proxy holds its visitors' requests until a
+ * replacement task is ready (`clientWait`).
+ */
+function isRoutineStart(tasks: readonly Task[]): boolean {
+  const isAlive = (task: Task): boolean =>
+    isWanted(task.desiredState) && !isTerminal(task.status.state);
+  const isFirst = (task: Task): boolean =>
+    isAlive(task) && task.runningSinceMs === 0 && !task.fastFailures;
+  return tasks.every(isFirst) || tasks.some(task => isAlive(task) && task.clientWait);
+}
+
+/** It has the key of the site's other faults, so that receivers get no "Resolved" when it begins. */
+function outageProblem([site, ...others]: readonly SiteView[]): readonly Problem[] {
+  if (site === undefined) return [];
+  const name = routeKey(site);
+  const more = others.length === 0 ? "is" : `and ${plural(others.length, "other name")} are`;
+  return [
+    {
+      key: `site/${name}`,
+      kind: "outage",
+      level: "urgent",
+      text: `${name} ${more} down`,
+      detail: site.problem,
+      command: `swarmd ps ${site.service}`,
+      link: `#/services/${site.serviceId}`,
+      owner: site.service,
+    },
+  ];
 }
 
 /** Whether a service's visitors may still get errors, although that is no longer listed as a problem. */

@@ -67,6 +67,7 @@ export function incidentViews(
       atMs,
       untilMs: seen.untilMs,
       state,
+      ...(isProblem(incident) && incident.amount === 0 && { isWarning: true }),
       command: commandOf(seen),
     };
   });
