@@ -1,4 +1,8 @@
-import type { BackupView } from "../../src/model/answers/bucket-views.ts";
+import {
+  type BackupRow,
+  type BackupView,
+  backupRows,
+} from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
@@ -9,19 +13,19 @@ import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { formatTable } from "../format/table.ts";
 import { unsavedLines } from "../format/unsaved.ts";
 
-export function lastText({ last, schedule }: BackupView, nowMs: number): string {
+export function lastText({ last, schedule }: BackupRow, nowMs: number): string {
   if (schedule === "off") return "off";
   return last === null ? "never" : agoText(last.atMs, nowMs);
 }
 
-function columnsAt(nowMs: number): readonly Column<BackupView>[] {
-  const next = ({ isBusy, dueMs }: BackupView): string => {
+function columnsAt(nowMs: number): readonly Column<BackupRow>[] {
+  const next = ({ isBusy, dueMs = null }: BackupRow): string => {
     if (isBusy || (dueMs !== null && dueMs <= nowMs)) return "now";
     return dueMs === null ? "" : `in ${humanDuration(dueMs - nowMs).toLowerCase()}`;
   };
   return [
     { name: "Name", title: "VOLUME", of: ({ name }) => name },
-    { name: "Schedule", title: "SCHEDULE", of: ({ schedule }) => schedule },
+    { name: "Schedule", title: "SCHEDULE", of: ({ schedule = "" }) => schedule },
     { name: "Last", title: "LAST BACKUP", of: backup => lastText(backup, nowMs) },
     { name: "Size", title: "SIZE", of: ({ last }) => (last ? formatBytes(last.bytes) : "") },
     {
@@ -33,19 +37,21 @@ function columnsAt(nowMs: number): readonly Column<BackupView>[] {
     {
       name: "Checked",
       title: "CHECKED",
-      of: ({ check, last }) => (check ? agoText(check.atMs, nowMs) : last ? "not yet" : ""),
+      of: ({ check, last }) =>
+        check ? agoText(check.atMs, nowMs) : last && check === null ? "not yet" : "",
     },
-    { name: "Problem", title: "PROBLEM", of: ({ problem }) => problem },
+    { name: "Problem", title: "PROBLEM", of: ({ problem = "" }) => problem },
   ];
 }
 
 /** `swarmd bucket status`. It fails if anything needs attention, so that scripts notice. */
 export async function showStatus(context: CliContext, flags: ListFlags): Promise<void> {
-  const { address, backups, unsaved } = await context.client().own("GET /swarmd/v1/bucket");
+  const bucket = await context.client().own("GET /swarmd/v1/bucket");
+  const { address, backups, unsaved } = bucket;
   if (address === "")
     throw new CliError("no bucket is set, so nothing is backed up: see swarmd bucket set --help");
   if (flags.format === undefined && flags.json !== true) context.out(`Bucket: ${address}\n\n`);
-  printList(context, backups, columnsAt(context.nowMs()), flags, ({ name }) => name);
+  printList(context, backupRows(bucket), columnsAt(context.nowMs()), flags, ({ name }) => name);
   const faulty = backups.filter(({ problem }) => problem !== "").map(({ name }) => name);
   const lines = [
     ...(faulty.length > 0 ? [`backups need attention: ${faulty.join(", ")}`] : []),

@@ -1,5 +1,10 @@
 import type { Command } from "commander";
-import type { NodePlan, ServicePlan } from "../../src/model/answers/service-plan.ts";
+import {
+  lossLines,
+  type NodePlan,
+  type ServicePlan,
+  type TasksPlan,
+} from "../../src/model/answers/service-plan.ts";
 import { passOn } from "../argv.ts";
 import type { CliContext } from "../context.ts";
 import { nextText } from "../cron-jobs.ts";
@@ -10,7 +15,6 @@ import type { Draft } from "../service/fields.ts";
 import { addCreateFlags, addUpdateFlags, type Flags, isSet } from "../service/flags.ts";
 import { editService, newService, servicePath } from "../service/write.ts";
 import type { ApiService } from "../types.ts";
-import { leftBehindText } from "../volume/node-volumes.ts";
 
 async function planCreate(
   context: CliContext,
@@ -32,7 +36,7 @@ async function planUpdate(context: CliContext, ref: string, flags: Flags): Promi
   await tell(context, draft, { service: service.ID }, flags);
 }
 
-type AnyPlan = NodePlan & Pick<ServicePlan, "nextRunMs" | "waits">;
+type AnyPlan = TasksPlan & Partial<NodePlan> & Pick<ServicePlan, "nextRunMs" | "waits">;
 
 async function planDrain(context: CliContext, ref: string, flags: Flags): Promise<void> {
   const plan = await context.client().own("POST /swarmd/v1/nodes/{ref}/plan", { params: { ref } });
@@ -59,7 +63,7 @@ function tellPlan(context: CliContext, plan: AnyPlan, flags: Flags): void {
 
 /** The plan as text. */
 export function planText(plan: AnyPlan, nowMs = 0): string {
-  const { nodes, waiting, unfinished, nextRunMs, waits, leftBehind = [] } = plan;
+  const { nodes, waiting, unfinished, nextRunMs, waits } = plan;
   const rows = nodes.map(({ hostname, kept, added, removed }) =>
     [hostname, kept, added, removed].map(String),
   );
@@ -71,7 +75,7 @@ export function planText(plan: AnyPlan, nowMs = 0): string {
   if (unfinished) lines.push("the update would not continue until these tasks have a node\n");
   if (nextRunMs !== undefined) lines.push(`next run ${nextText(nextRunMs, nowMs) || "never"}\n`);
   if (waits !== undefined) lines.push(`nothing starts yet: the service ${waits}\n`);
-  lines.push(...leftBehind.map(volume => `${leftBehindText(volume)}\n`));
+  lines.push(...lossLines(plan).map(line => `${line}\n`));
   return [table, ...lines].join("");
 }
 

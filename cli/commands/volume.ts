@@ -1,5 +1,11 @@
 import type { Command } from "commander";
-import { dataText, type MoveView, standbyText } from "../../src/model/answers/slot-views.ts";
+import { backupRows } from "../../src/model/answers/bucket-views.ts";
+import {
+  dataText,
+  type MoveView,
+  standbyText,
+  stateText,
+} from "../../src/model/answers/slot-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { backUp, lastText, listBackups } from "../bucket/backups.ts";
 import { isHost, LostHost } from "../bucket/lost-host.ts";
@@ -26,8 +32,7 @@ const STATE: Column<Volume> = {
   name: "State",
   title: "STATE",
   of: volume => capitalize(volume.state),
-  inTable: ({ state, isLatest }) =>
-    state === "left" && isLatest ? "Left (latest data)" : capitalize(state),
+  inTable: volume => capitalize(stateText(volume)),
 };
 
 const KEPT_COLUMNS = [
@@ -62,10 +67,10 @@ function allColumns(nowMs: number): readonly Column<Volume>[] {
 async function backupColumns(context: CliContext): Promise<readonly Column<Volume>[]> {
   const bucket = await context.client().own("GET /swarmd/v1/bucket");
   if (!bucket.address) return [];
-  const backups = new Map(bucket.backups.map(backup => [backup.name, backup]));
-  const of = ({ name, state }: Volume): string => {
+  const backups = new Map(backupRows(bucket).map(backup => [backup.name, backup]));
+  const of = ({ name, state, isLatest }: Volume): string => {
     const backup = backups.get(name);
-    if (state !== "in use") return "";
+    if (state !== "in use" && !isLatest) return "";
     const last = backup === undefined ? "never" : lastText(backup, context.nowMs());
     return backup?.problem ? `${last} (problem: see swarmd bucket status)` : last;
   };

@@ -1,4 +1,4 @@
-import { canBeLeftBehind } from "../../src/model/answers/slot-views.ts";
+import { canBeLeftBehind, leftBehindText } from "../../src/model/answers/slot-views.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -6,16 +6,6 @@ import { servicesTiedTo, tellTies } from "../node/tied-services.ts";
 import { tiesTasks, usersText, type Volume, volumesOn } from "./lookup.ts";
 
 /** What the commands for nodes say about their volumes. */
-
-export function leftBehindText(volume: Volume): string {
-  const { name, hostname } = volume;
-  return (
-    `volume ${name} stays behind on ${hostname}, ` +
-    `and ${usersText(volume)} will start elsewhere without its data. ` +
-    `Take it along (swarmd node drain --move-data ${hostname}), ` +
-    "or let the tasks wait (service label swarmd.data=keep)"
-  );
-}
 
 /** Names the volumes for which tasks will wait, and those that they will leave. Returns the latter. */
 export async function tellDrain(context: CliContext, node: string): Promise<readonly Volume[]> {

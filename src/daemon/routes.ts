@@ -5,6 +5,7 @@ import { EDGE_ROUTES } from "../features/edge/routes.ts";
 import { STACK_ROUTES } from "../features/releases/routes.ts";
 import { HISTORY_ROUTES } from "../features/status/routes/history.ts";
 import { PROBLEM_ROUTES } from "../features/status/routes/problems.ts";
+import { PROJECT_ROUTES } from "../features/status/routes/projects.ts";
 import { RECEIVER_ROUTES } from "../features/status/routes/receivers.ts";
 import { USAGE_ROUTES } from "../features/status/routes/usage.ts";
 import { VOLUME_ARCHIVE_ROUTES } from "../features/volumes/routes/volume-archives.ts";
@@ -20,6 +21,7 @@ export const API_ROUTES = [
   ...EDGE_ROUTES,
   ...STACK_ROUTES,
   ...PROBLEM_ROUTES,
+  ...PROJECT_ROUTES,
   ...HISTORY_ROUTES,
   ...RECEIVER_ROUTES,
   ...USAGE_ROUTES,

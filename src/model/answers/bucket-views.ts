@@ -49,6 +49,17 @@ export interface UnsavedData {
   readonly hadBackups?: true;
 }
 
+/** The last backup of data that no service uses now, as after `compose down`. It gets no further ones. */
+export type UnusedBackup = Pick<BackupView, "name" | "service" | "last">;
+
+/** What lists show of a backup. */
+export type BackupRow = UnusedBackup & Partial<BackupView>;
+
+/** The planned backups, and then those of unused data. */
+export function backupRows({ backups, unused = [] }: BucketView): readonly BackupRow[] {
+  return [...backups, ...unused.map(backup => ({ ...backup, schedule: "not in use" }))];
+}
+
 export interface BucketView {
   /** Empty if no bucket is set. */
   readonly address: string;
@@ -57,6 +68,8 @@ export interface BucketView {
   readonly backups: readonly BackupView[];
   /** The data of which no backup is tried, although no label excludes it. Only in the API's answer. */
   readonly unsaved?: readonly UnsavedData[];
+  /** Only in the API's answer, and absent if there are none. */
+  readonly unused?: readonly UnusedBackup[];
 }
 
 export interface ListedBackup extends Snapshot {

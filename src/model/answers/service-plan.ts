@@ -1,4 +1,4 @@
-import type { VolumeDetails } from "./slot-views.ts";
+import { leftBehindText, type VolumeDetails } from "./slot-views.ts";
 
 /** The API's answers to a dry run: where tasks would run after a change of a service or node. */
 
@@ -36,6 +36,24 @@ export interface TasksPlan {
 export interface NodePlan extends TasksPlan {
   /** The volumes without which tasks would start elsewhere. Absent: none. */
   readonly leftBehind?: readonly VolumeDetails[];
+  /** The names of the services that would start tasks, and of those that would stop some. */
+  readonly starting: readonly string[];
+  readonly stopping: readonly string[];
+  /** The services that keep their containers across restarts, and would get new ones on other nodes. */
+  readonly recreated: readonly string[];
+}
+
+/** What the tasks that move would leave on the node. */
+export function lossLines({
+  leftBehind = [],
+  recreated = [],
+}: Partial<NodePlan>): readonly string[] {
+  return [
+    ...leftBehind.map(leftBehindText),
+    ...recreated.map(
+      name => `${name} will get a new container elsewhere, without the files outside its volumes`,
+    ),
+  ];
 }
 
 /** The result of creating or updating a service. */

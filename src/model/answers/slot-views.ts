@@ -76,6 +76,25 @@ export function canBeLeftBehind({ state, data }: VolumeView & Partial<VolumeDeta
   return state === "in use" && data === "plain";
 }
 
+export function leftBehindText({
+  name,
+  hostname,
+  service,
+  users = [],
+}: VolumeView & Partial<VolumeDetails>): string {
+  return (
+    `volume ${name} stays behind on ${hostname}, ` +
+    `and ${users.join(", ") || service} will start elsewhere without its data. ` +
+    `Take it along (swarmd node drain --move-data ${hostname}), ` +
+    "or let the tasks wait (service label swarmd.data=keep)"
+  );
+}
+
+/** Tells the copy that a returning service gets from an outdated one. */
+export function stateText({ state, isLatest }: VolumeView): string {
+  return state === "left" && isLatest ? "left (latest data)" : state;
+}
+
 export function dataText(data: VolumeDetails["data"]): string {
   return data === "plain" || data === "pinned" ? "not kept" : data;
 }

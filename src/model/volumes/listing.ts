@@ -1,6 +1,8 @@
+import { isIn } from "../../base/lookups.ts";
 import type { VolumeDetails, VolumeView } from "../answers/slot-views.ts";
 import type { VolumeReport } from "../node/volume-work.ts";
 import { readService } from "../service/read-service.ts";
+import { mostSlotsOf } from "../service/replicas.ts";
 import type { Service, Task } from "../state/rows.ts";
 import { occupiesNode } from "../state/serving.ts";
 import { isWanted } from "../state/task-state.ts";
@@ -13,7 +15,7 @@ import { isTie, slotVolumeId, tiesOf, volumesOfSlot } from "./slot-volumes.ts";
 import { standbyView } from "./standby-view.ts";
 import { standbysOf } from "./standbys.ts";
 import { isDormant } from "./superseded.ts";
-import { isKept, isRemote, mountedNames, usersOf } from "./users.ts";
+import { isKept, isRemote, mountedNames, namesOfSlot, usersOf } from "./users.ts";
 
 /**
  * Builds the lists of `swarmd volume ls` from the stored records, the tasks, and the reports of nodes. A
@@ -22,7 +24,7 @@ import { isKept, isRemote, mountedNames, usersOf } from "./users.ts";
  */
 
 /**
- * Whether tasks use this copy, or would. The volume of a stateful replica that was scaled away is not in
+ * Whether tasks use this copy, or would. The own volume of a replica that was scaled away is not in
  * use.
  */
 export function isInUse(view: StateView, volume: VolumeFields): boolean {
@@ -30,7 +32,9 @@ export function isInUse(view: StateView, volume: VolumeFields): boolean {
   const ownService = view.serviceByName(volume.serviceName);
   const isScaledDown = (service: Service): boolean => {
     const { stateful, startedReplicas } = readService(service.spec);
-    return stateful && volume.slot > startedReplicas;
+    if (stateful) return volume.slot > startedReplicas;
+    const isOfSlot = (slot: number): boolean => isIn(namesOfSlot(service, slot), volume.name);
+    return volume.slot > mostSlotsOf(service.spec) && isOfSlot(volume.slot) && !isOfSlot(1);
   };
   // The copy is in use if the replica in its record still needs it, or if another service mounts it.
   if (ownService && !isScaledDown(ownService) && isTie(view, ownService, volume.slot, volume))

@@ -3,6 +3,7 @@ import { RngIdSource } from "../../../base/ids.ts";
 import { SeededRng } from "../../../base/rng.ts";
 import { compareText } from "../../../base/text.ts";
 import type {
+  NodePlan,
   PlannedNode,
   PlannedWait,
   ServicePlan,
@@ -286,7 +287,7 @@ export async function rehearseNode(
   context: RehearsalContext,
   node: Node,
   Availability: Availability,
-): Promise<TasksPlan> {
+): Promise<NodePlan> {
   const { view } = context;
   const serviceIds = [...view.table("services").all()]
     .filter(service => isAffected(view, service, node))
@@ -304,7 +305,24 @@ export async function rehearseNode(
   await rehearsal.run();
   const waited = new Set(before.filter(task => !isPlaced(task)).map(({ id }) => id));
   const waiting = rehearsal.waiting().filter(({ id }) => !waited.has(id));
-  return outcomeOf(rehearsal, before, rehearsal.tasks(), waiting);
+  const after = rehearsal.tasks();
+  const { added, removed } = fatesOf(before, after);
+  const replicas = new Set(added.map(({ serviceId, slot }) => `${serviceId}.${slot}`));
+  const recreated = removed.filter(
+    ({ serviceId, slot }) =>
+      replicas.has(`${serviceId}.${slot}`) &&
+      readService(rehearsal.state.table("services").get(serviceId)?.spec).keepsContainer,
+  );
+  return {
+    ...outcomeOf(rehearsal, before, after, waiting),
+    starting: serviceNames(added),
+    stopping: serviceNames(removed),
+    recreated: serviceNames(recreated),
+  };
+}
+
+function serviceNames(tasks: readonly Task[]): readonly string[] {
+  return [...new Set(tasks.map(({ serviceName }) => serviceName))].sort(compareText);
 }
 
 /** Whether the service is global, has tasks on the node, or has tasks that wait for a node. */
@@ -335,22 +353,34 @@ function isAlive(task: Task): boolean {
   return isWanted(task.desiredState) && isPlaced(task) && !isTerminal(task.status.state);
 }
 
+const FATES = ["kept", "added", "removed"] as const;
+
+/** What becomes of the tasks. One that has waited, and gets a node, counts as added. */
+function fatesOf(
+  before: readonly Task[],
+  after: readonly Task[],
+): Readonly<Record<(typeof FATES)[number], readonly Task[]>> {
+  const old = new Set(before.filter(isPlaced).map(({ id }) => id));
+  const remaining = after.filter(task => isWanted(task.desiredState) && isPlaced(task));
+  const stay = new Set(remaining.map(({ id }) => id));
+  const alive = before.filter(isAlive);
+  return {
+    kept: alive.filter(({ id }) => stay.has(id)),
+    added: remaining.filter(({ id }) => !old.has(id)),
+    removed: alive.filter(({ id }) => !stay.has(id)),
+  };
+}
+
 function plannedNodes(
   view: StateView,
   before: readonly Task[],
   after: readonly Task[],
 ): readonly PlannedNode[] {
-  const old = new Set(before.map(({ id }) => id));
-  const remaining = after.filter(task => isWanted(task.desiredState) && isPlaced(task));
-  const stay = new Set(remaining.map(({ id }) => id));
+  const fates = fatesOf(before, after);
   const nodes = new Map<string, { kept: number; added: number; removed: number }>();
   const of = ({ nodeId }: Task): { kept: number; added: number; removed: number } =>
     nodes.getOrInsertComputed(nodeId, () => ({ kept: 0, added: 0, removed: 0 }));
-  for (const task of before.filter(isAlive)) {
-    if (stay.has(task.id)) of(task).kept += 1;
-    else of(task).removed += 1;
-  }
-  for (const task of remaining) if (!old.has(task.id)) of(task).added += 1;
+  for (const fate of FATES) for (const task of fates[fate]) of(task)[fate] += 1;
   return [...nodes]
     .map(([nodeId, counts]) => ({ nodeId, hostname: nodeHostname(view, nodeId), ...counts }))
     .sort((a, b) => compareText(a.hostname, b.hostname) || compareText(a.nodeId, b.nodeId));

@@ -28,6 +28,7 @@ import { checkAccess } from "../core/address.ts";
 import { bucketView, newBackup } from "../core/bucket-view.ts";
 import { unsavedData } from "../core/coverage.ts";
 import { writerOf } from "../core/receipts.ts";
+import { unusedBackups } from "../core/unused.ts";
 
 /**
  * The operations behind `swarmd bucket`. They only set the bucket and record requests: the leader's
@@ -44,7 +45,10 @@ export function theBucket(view: StateView): Bucket {
 
 function status({ view, nowMs }: OperationContext): BucketView {
   const bucket = bucketView(view, nowMs, newDueTimesReader());
-  return bucket.address === "" ? bucket : { ...bucket, unsaved: unsavedData(view) };
+  if (bucket.address === "") return bucket;
+  const planned = new Set(bucket.backups.map(({ name }) => name));
+  const unused = unusedBackups(view).filter(({ name }) => !planned.has(name));
+  return { ...bucket, unsaved: unsavedData(view), ...(unused.length > 0 && { unused }) };
 }
 
 /** The status, reduced to what the caller may see. */
@@ -58,7 +62,8 @@ function shownStatus(asked: Asked, bucket: BucketView): BucketView {
       check: check && { ...check, problem: shownText(asked, check.problem) },
     }));
   const unsaved = bucket.unsaved?.filter(({ service }) => sees(asked, service));
-  return { ...bucket, backups, ...(unsaved && { unsaved }) };
+  const unused = bucket.unused?.filter(({ service }) => sees(asked, service));
+  return { ...bucket, backups, ...(unsaved && { unsaved }), ...(unused && { unused }) };
 }
 
 function deletions(view: StateView): readonly Change[] {

@@ -20,9 +20,10 @@ import {
 import { askNode } from "../../../model/node/ask.ts";
 import { QUESTIONS } from "../../../model/node/questions.ts";
 import type { Change } from "../../../model/state/change.ts";
-import type { Service } from "../../../model/state/rows.ts";
+import type { Service, Task } from "../../../model/state/rows.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import type { SlotVolume } from "../../../model/state/volume-rows.ts";
 import { backupOf, removeData } from "../../../model/volumes/backups.ts";
 import {
   forgetRuns,
@@ -33,9 +34,10 @@ import {
 } from "../../../model/volumes/homes.ts";
 import { allVolumes, keptVolumes, namesInCluster } from "../../../model/volumes/listing.ts";
 import { moveOf, whyMoving } from "../../../model/volumes/moves.ts";
+import { volumesOfTask } from "../../../model/volumes/slot-volumes.ts";
 import { withoutStandby } from "../../../model/volumes/standbys.ts";
 import { supersede } from "../../../model/volumes/superseded.ts";
-import { isKept, keepsData, mountedNames } from "../../../model/volumes/users.ts";
+import { isKept, keepsData, mountedNames, usersOf } from "../../../model/volumes/users.ts";
 import { pinOf, releaseChanges } from "../../../orchestrator/core/slot-release.ts";
 import { fenced } from "../core/guard.ts";
 import { ofReplica, ofVolume, shownVolumes } from "./access.ts";
@@ -200,7 +202,22 @@ function withoutRecord(
       ? supersede(view, volume)
       : { op: "delete", table: "volumes", id: volume.id, ifVersion: volume.version },
     ...(isGivenUp ? [...removeData(view, name, nowMs), ...withoutStandby(view, name)] : []),
+    ...withoutWarnings(view, volume),
   ];
+}
+
+/** Ends the warning that a task runs without its data, when a user removes the last copy that it lacks. */
+function withoutWarnings(view: StateView, removed: SlotVolume): readonly Change[] {
+  const lacksOnlyIt = (task: Task): boolean => {
+    const [lacked, ...others] = volumesOfTask(view, task)
+      .flatMap(name => view.volumesNamed(name))
+      .filter(({ nodeId }) => nodeId !== task.nodeId);
+    return lacked?.id === removed.id && others.length === 0;
+  };
+  return usersOf(view, removed.name)
+    .flatMap(({ service }) => view.tasksOfService(service.id))
+    .filter(task => task.volumeNote && lacksOnlyIt(task))
+    .map(({ id }) => ({ op: "patch", table: "tasks", id, fields: { volumeNote: "" } }));
 }
 
 export const VOLUME_OPERATIONS = {

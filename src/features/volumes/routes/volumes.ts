@@ -46,6 +46,7 @@ export const VOLUME_ROUTES = [
   operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/nodes/{ref}/move-data",
+    page: "write",
     operation: "node.moveData",
     query: { plan: boolParam },
     args: ({ params, query }, { deps }) => ({

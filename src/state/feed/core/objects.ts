@@ -3,6 +3,7 @@ import { withoutClusterDigests } from "../../../model/service/options/cluster-im
 import { routeKey } from "../../../model/service/options/host-names.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { completePort } from "../../../model/service/service-port.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import { fixedReplicas } from "../../../model/service/task-counts.ts";
 import type { Disk } from "../../../model/state/disk.ts";
 import type {
@@ -52,6 +53,8 @@ export interface FeedService {
   readonly stack: string;
   /** Present if `swarmd compose` has deployed it. */
   readonly isCompose?: true;
+  /** Present if a user has stopped it. */
+  readonly isStopped?: true;
   /** For a companion (a sidecar): the name of the main service beside which it runs. */
   readonly main?: string;
   readonly mode: string;
@@ -181,6 +184,7 @@ export function feedService(service: Service): FeedService | null {
       mode: port.PublishMode,
     })),
     ...(settings.isCompose && { isCompose: true }),
+    ...(isStopped(spec) && { isStopped: true }),
     ...(sites.length > 0 && { sites }),
     reservedCpus: reservations.nanoCpus / NANO,
     reservedMemoryBytes: reservations.memoryBytes,

@@ -110,6 +110,24 @@ t.test("a volume can be removed by its name, unless a replica uses it", async t 
   t.strictSame(await rig.client.call("volume.list", {}, never), []);
 });
 
+t.test("the warning of missing data ends when its last copy is removed", async t => {
+  const rig = await world();
+  const copy = { name: "data-1", serviceName: "db", slot: 1, releasedTask: "" };
+  rig.store.put({ op: "patch", table: "tasks", id: "t1", fields: { volumeNote: "stays behind" } });
+  for (const nodeId of ["w2", "w3"]) {
+    rig.store.put(
+      { op: "create", table: "nodes", row: aNode({ id: nodeId }) },
+      { op: "create", table: "volumes", row: { id: `${nodeId}/data-1`, nodeId, ...copy } },
+    );
+  }
+  const noteWithout = async (node: string): Promise<string | undefined> => {
+    await rig.client.call("volume.remove", { node, name: "data-1" }, never);
+    return rig.store.view.table("tasks").get("t1")?.volumeNote;
+  };
+  t.equal(await noteWithout("w2"), "stays behind");
+  t.equal(await noteWithout("w3"), "");
+});
+
 t.test("a leader that cannot commit has no volume removed", async t => {
   const asked: NodeQuestion[] = [];
   const rig = await world(asked);
