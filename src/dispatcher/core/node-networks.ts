@@ -1,4 +1,4 @@
-import { holdsKeptContainer } from "../../model/service/kept-containers.ts";
+import { needsItsContainer } from "../../model/service/kept-containers.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { MESH_ID, type OverlayChange } from "../../model/state/overlay.ts";
 import type { Task } from "../../model/state/rows.ts";
@@ -93,7 +93,7 @@ export class NodeNetworks {
 
 /** The networks that a task needs on its node. A stopped container that will start again keeps them. */
 function neededNetworksOf(view: StateView, task: Task): readonly string[] {
-  const isKept = isTerminal(task.status.state) && holdsKeptContainer(view, task);
+  const isKept = isTerminal(task.status.state) && needsItsContainer(view, task);
   return isKept ? task.networks.map(({ networkId }) => networkId) : liveNetworksOf(task);
 }
 

@@ -1,6 +1,6 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { imagesOf } from "../../model/service/images.ts";
-import { holdsKeptContainer, isReplacedAndKept } from "../../model/service/kept-containers.ts";
+import { needsItsContainer } from "../../model/service/kept-containers.ts";
 import {
   isClusterImage,
   nameOnNode,
@@ -129,9 +129,7 @@ function ownImages(view: StateView, nodeId: string): readonly string[] {
     .filter(service => [...mountedNames(service).keys()].some(isHere));
   // Some stopped containers are kept, for their next start or for their files. Removing their image would
   // remove them, and they may hold the only copy of a file.
-  const kept = view
-    .tasksOfNode(nodeId)
-    .filter(task => holdsKeptContainer(view, task) || isReplacedAndKept(view, task));
+  const kept = view.tasksOfNode(nodeId).filter(task => needsItsContainer(view, task));
   return [
     ...liveImages(view, view.tasksOfNode(nodeId)),
     ...imagesIn(kept.map(task => specOfTask(view, task)?.spec)),

@@ -7,6 +7,7 @@ import { compareByAge } from "../state/task-age.ts";
 import { hasRun, isTerminal, isWanted } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import { withForceUpdate, withForceUpdateOf } from "./edit-spec.ts";
+import { hasFailedAtStart } from "./lifetime.ts";
 import { readService } from "./read-service.ts";
 import { sameTasks } from "./spec-equality.ts";
 
@@ -105,11 +106,13 @@ export function containerHolder(view: StateView, replica: Replica): Task | null 
   const spec = specOfTask(view, replica)?.spec;
   if (!readService(spec).keepsContainer) return null;
   // The tasks, up to this version, whose container may have files: it ran, began to start, or was adopted.
-  const started = tasksOfReplica(view, replica).filter(
-    task =>
-      task.specVersion <= replica.specVersion &&
-      (hasRun(task) || task.status.wasStarting || hasAdopted(task)),
-  );
+  const started = tasksOfReplica(view, replica)
+    .filter(
+      task =>
+        task.specVersion <= replica.specVersion &&
+        (hasRun(task) || task.status.wasStarting || hasAdopted(task)),
+    )
+    .filter((task, index, all) => !isFailedTrial(view, task, all[index - 1]));
   const at = started.findLastIndex(task =>
     sameContainers(specOfTask(view, task)?.spec, spec, replica.slot),
   );
@@ -119,6 +122,15 @@ export function containerHolder(view: StateView, replica: Replica): Task | null 
   // The cluster has given up the task on a lost node, or knows no container of it.
   if (holder.status.state === "orphaned" || holder.status.containerId === "") return null;
   return started.slice(at + 1).some(later => hasReplaced(later, holder)) ? null : holder;
+}
+
+/**
+ * Whether the task got a new container after the failed starts of the `previous` one, and failed too. Then
+ * the old container was not the cause, and stays the replica's.
+ */
+function isFailedTrial(view: StateView, task: Task, previous: Task | undefined): boolean {
+  if (previous?.replacedInRelease === undefined || hasAdopted(task)) return false;
+  return previous.specVersion === task.specVersion && hasFailedAtStart(view, task);
 }
 
 /**
@@ -168,8 +180,17 @@ export function isReplacedAndKept(view: StateView, task: Task): boolean {
   const { replacedInRelease } = task;
   if (replacedInRelease === undefined || replacedInRelease !== lastReleaseOf(view, task))
     return false;
-  return tasksOfReplica(view, task)
+  const tasks = tasksOfReplica(view, task);
+  const hasReturned = (other: Task): boolean =>
+    compareByAge(task, other) < 0 && other.status.containerId === task.status.containerId;
+  if (tasks.some(hasReturned)) return false;
+  return tasks
     .filter(other => other.replacedInRelease === replacedInRelease)
     .slice(-REPLACED_PER_REPLICA_MAX)
     .some(({ id }) => id === task.id);
+}
+
+/** Whether the task's container may start again, or stays for its files. */
+export function needsItsContainer(view: StateView, task: Task): boolean {
+  return holdsKeptContainer(view, task) || isReplacedAndKept(view, task);
 }

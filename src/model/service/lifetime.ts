@@ -72,3 +72,7 @@ export function hasCrashed(view: StateView, task: Task): boolean {
   if (task.status.state !== "complete") return endedByItself(task);
   return ranBriefly(task) && lifetimeOf(rulingSpecOf(view, task)) === "always";
 }
+
+export function hasFailedAtStart(view: StateView, task: Task): boolean {
+  return hasCrashed(view, task) && ranBriefly(task);
+}

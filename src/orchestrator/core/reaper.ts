@@ -1,9 +1,5 @@
 import { DEFAULT_SWARM_SPEC } from "../../model/service/defaults.ts";
-import {
-  containerHolder,
-  holdsKeptContainer,
-  isReplacedAndKept,
-} from "../../model/service/kept-containers.ts";
+import { containerHolder, needsItsContainer } from "../../model/service/kept-containers.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
@@ -158,7 +154,7 @@ function expired(
  */
 function withNeededContainers(view: StateView, { tasks, wanted }: Slot): readonly Task[] {
   return [
-    ...tasks.filter(task => holdsKeptContainer(view, task) || isReplacedAndKept(view, task)),
+    ...tasks.filter(task => needsItsContainer(view, task)),
     ...wanted.flatMap(task => containerHolder(view, task) ?? []),
   ];
 }

@@ -4,20 +4,22 @@ import {
   FAILED_STARTS_MAX,
   hasAdopted,
   lastReleaseOf,
+  tasksOfReplica,
 } from "../../model/service/kept-containers.ts";
-import { hasCrashed, ranBriefly } from "../../model/service/lifetime.ts";
+import { hasFailedAtStart } from "../../model/service/lifetime.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isAvailable, startDependencies } from "../../model/service/start-order.ts";
 import type { Change } from "../../model/state/change.ts";
 import { isUnder } from "../../model/state/conditions.ts";
 import type { Adoption, Task } from "../../model/state/rows.ts";
-import { isTerminal } from "../../model/state/task-state.ts";
+import { compareByAge } from "../../model/state/task-age.ts";
+import { hasRun, isTerminal } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
 /**
  * As with docker compose, a replica keeps its container across restarts: the next task "adopts" the stopped
- * container of its predecessor, which is called the "holder". After repeated failed starts the replica gets
- * a new container (docs/design/containers.md).
+ * container of its predecessor, which is called the "holder". After repeated failed starts the replica tries
+ * a new container, which stays only if it works (docs/design/containers.md).
  */
 
 /**
@@ -63,8 +65,23 @@ function stoppedPredecessorOf(view: StateView, task: Task): Task | null {
 /** The node with a stopped container that the task can adopt. */
 export function nodeOfContainer(view: StateView, task: Task): string | null {
   const holder = stoppedPredecessorOf(view, task);
-  if (holder === null) return null;
-  return adoptionAfter(view, holder).failedStarts < FAILED_STARTS_MAX ? holder.nodeId : null;
+  return holder === null || triesNewContainer(view, task, holder) ? null : holder.nodeId;
+}
+
+/**
+ * After a new container has failed too, the next one is tried this many starts later, because the old
+ * container or its host may be a second cause. That is rare, because a trial that coincides with the end of
+ * an outage costs the replica its files.
+ */
+const STARTS_BETWEEN_TRIALS = 10;
+
+function triesNewContainer(view: StateView, task: Task, holder: Task): boolean {
+  const { failedStarts } = adoptionAfter(view, holder);
+  if (failedStarts % STARTS_BETWEEN_TRIALS !== FAILED_STARTS_MAX) return false;
+  if (holder.replacedInRelease === undefined) return true;
+  // A replaced task is the holder again if its trial has failed, or has not got as far as a start.
+  const trial = tasksOfReplica(view, task).findLast(other => compareByAge(other, task) < 0);
+  return trial !== undefined && !hasRun(trial);
 }
 
 export interface ContainerChoice {
@@ -80,7 +97,7 @@ export function chooseContainer(view: StateView, task: Task, nodeId: string): Co
   if (holder === null) return { changes: [] };
   const adopts = adoptionAfter(view, holder);
   // A container can be adopted only on its own node.
-  if (adopts.failedStarts < FAILED_STARTS_MAX)
+  if (!triesNewContainer(view, task, holder))
     return { ...(holder.nodeId === nodeId && { adopts }), changes: [] };
   // A container that has never started properly has no files worth keeping.
   if (!adopts.hasWorked) return { changes: [] };
@@ -92,7 +109,7 @@ export function chooseContainer(view: StateView, task: Task, nodeId: string): Co
 /** The history of the holder's container, as a task that adopts it would record it. */
 function adoptionAfter(view: StateView, holder: Task): Adoption {
   const before = hasAdopted(holder) ? holder.adopts : undefined;
-  const hasFailed = hasCrashed(view, holder) && ranBriefly(holder);
+  const hasFailed = hasFailedAtStart(view, holder);
   // A failure while a dependency is down is not the container's fault, so it resets `failedStarts`.
   const isExplained = hasFailed && lacksDependency(view, holder);
   return {

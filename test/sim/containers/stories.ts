@@ -191,6 +191,35 @@ export const STORIES: Readonly<Record<string, Story>> = {
     assert.ok(!(await isThere()), "the release has removed it");
     assert.doesNotMatch((await project.run("status")).output, /failed starts/);
   },
+  "failed starts: the old container returns if a new one fails too": keeping(async project => {
+    await failStarts(project, "app", 4);
+    assert.doesNotMatch((await project.run("status")).output, /failed starts/);
+  }, "app"),
+  "the old container stays through further failed starts": keeping(
+    project => failStarts(project, "app", 8),
+    "app",
+  ),
+  "failed starts: it returns although the new one has run on another host": keeping(
+    async project => {
+      await project.must("service update --restart-condition any shop_cache");
+      const { host } = project.only("cache");
+      const setAvailability = (availability: string) =>
+        project.must(`node update --availability ${availability} ${host}`);
+      const starts = () => project.scene.containers.filter(({ program }) => program === "cache");
+      const before = starts().length;
+      const failing = failStarts(project, "cache", 4);
+      await project.until(() => starts().length === before + 3);
+      await setAvailability("pause");
+      await project.until(() => starts().length === before + 4);
+      await setAvailability("active");
+      await failing;
+      assert.notEqual(starts().at(-2)?.host, host);
+    },
+    "cache",
+  ),
+  "after many more failed starts, a new container is tried again": replacing("app", project =>
+    failStarts(project, "app", 14),
+  ),
   "starts that fail while the database is stopped keep the container": keeping(async project => {
     await project.must("compose stop db");
     await failStarts(project, "app", 4);
