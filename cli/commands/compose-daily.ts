@@ -1,12 +1,13 @@
 import type { Command } from "commander";
-import type { StopFlags } from "../compose/grace.ts";
 import type { KillFlags } from "../compose/kill.ts";
 import type { RestartFlags } from "../compose/lifecycle.ts";
 import type { ProjectFlags } from "../compose/open.ts";
+import type { PlanFlags } from "../compose/plans.ts";
 import type { RmFlags } from "../compose/rm.ts";
 import type { ExitWaitFlags } from "../compose/wait.ts";
 import type { CliContext } from "../context.ts";
-import { timeoutFlag, type WaitFlags } from "../follow.ts";
+import { timeoutFlag } from "../follow.ts";
+import { dryRunFlag } from "../releases/flags.ts";
 import { interruptJobsFlag } from "../releases/job-wait.ts";
 import {
   accepted,
@@ -23,6 +24,7 @@ export function addDailyCommands(group: Command, context: CliContext): void {
   addStopFlags(group.command("restart"))
     .description("Restart the containers of services, one replica at a time")
     .argument("[service...]")
+    .addOption(dryRunFlag())
     .addOption(interruptJobsFlag())
     .option("--no-deps", "do not restart the services that depend on them with restart: true")
     .action(async (services: string[], flags: RestartFlags) =>
@@ -31,23 +33,26 @@ export function addDailyCommands(group: Command, context: CliContext): void {
   addStopFlags(group.command("stop"))
     .description("Stop services until start or up, and keep their data")
     .argument("[service...]")
+    .addOption(dryRunFlag())
     .addOption(interruptJobsFlag())
-    .action(async (services: string[], flags: StopFlags) =>
+    .action(async (services: string[], flags: PlanFlags) =>
       (await load()).stop(context, project(), services, withGrace(flags)),
     );
   accepted(group.command("start"), "--wait")
-    .description("Start stopped services and their dependencies, and wait until they run")
+    .description("Start services and their dependencies that do not run, and wait until they do")
     .argument("[service...]")
+    .addOption(dryRunFlag())
     .addOption(timeoutFlag())
     .addOption(waitTimeoutFlag())
-    .action(async (services: string[], flags: WaitFlags) =>
+    .action(async (services: string[], flags: PlanFlags) =>
       (await load()).start(context, project(), services, withWaitTimeout(flags)),
     );
   accepted(group.command("scale"), "--no-deps")
     .description("Set the number of replicas of services, until the next up")
     .argument("<service=replicas...>")
+    .addOption(dryRunFlag())
     .addOption(timeoutFlag())
-    .action(async (words: string[], flags: WaitFlags) =>
+    .action(async (words: string[], flags: PlanFlags) =>
       (await load()).scale(context, project(), words, flags),
     );
   group

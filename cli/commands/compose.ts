@@ -12,7 +12,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { timeoutFlag } from "../follow.ts";
 import type { ListFlags } from "../format/list.ts";
-import { addRollbackFlags } from "../releases/flags.ts";
+import { addRollbackFlags, dryRunFlag } from "../releases/flags.ts";
 import { interruptJobsFlag } from "../releases/job-wait.ts";
 import { addContainerCommands } from "./compose-containers.ts";
 import { addDailyCommands } from "./compose-daily.ts";
@@ -113,6 +113,7 @@ export function addComposeCommands(program: Command, context: CliContext): void 
   addStopFlags(group.command("down"))
     .description("Remove the services and networks of the project")
     .argument("[service...]", "remove only these services")
+    .addOption(dryRunFlag())
     .option("--remove-orphans", "also remove services that are not in the file")
     .addOption(
       new Option(

@@ -1,7 +1,8 @@
-import type {
-  ListedProjectBackup,
-  ProjectData,
-  ProjectVolume,
+import {
+  type ListedProjectBackup,
+  oldDumpText,
+  type ProjectData,
+  type ProjectVolume,
 } from "../../src/model/answers/project-data.ts";
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
@@ -55,28 +56,6 @@ export async function backup(
   context.out(`${name} is backed up, as it was at ${timeOf(volumes)}.\n`);
 }
 
-/**
- * Without its services, a project has no labels, dumps or releases, and gets no backups. So this is the
- * one that precedes the code of the next `up`.
- */
-export async function backUpBeforeDown(context: CliContext, name: string): Promise<void> {
-  try {
-    const { volumes } = await context
-      .client()
-      .own("GET /swarmd/v1/stacks/{name}/data", { params: { name } });
-    const hasBackups = ({ last, state }: ProjectVolume): boolean =>
-      last !== null || state !== "ended";
-    if (!volumes.some(hasBackups)) return;
-    const wait = { afterwards: "", timeout: PATIENCE };
-    const saved = await backUp(context, name, ({ state }) => state === "ended", wait);
-    checkComplete(name, saved);
-    context.out(`${name} is backed up, as it was at ${timeOf(saved.volumes)}.\n`);
-  } catch (error) {
-    if (context.interrupt.aborted) throw error;
-    context.warn(`warning: ${name} goes down without a backup of this moment: ${faultText(error)}`);
-  }
-}
-
 /** Lets the hosts copy what they can without a pause. `afterBackup` continues from there. */
 export async function prepareBackup(context: CliContext, name: string): Promise<void> {
   const input = { params: { name }, query: { prepare: true } };
@@ -113,8 +92,7 @@ async function backUp(
     const { volumes, oldDumps } = data;
     const open = volumes.filter(volume => !isEnough(volume));
     if (open.length === 0) {
-      for (const service of oldDumps)
-        context.warn(`warning: ${service} does not run, so this backup has only its previous dump`);
+      for (const service of oldDumps) context.warn(`warning: ${oldDumpText(service)}`);
       return data;
     }
     return new Pending(

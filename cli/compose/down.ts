@@ -1,6 +1,7 @@
 import { isSwarmError } from "../../src/base/errors.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { isAnonymousVolume } from "../../src/model/service/anonymous-volumes.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { scoped } from "../../src/model/state/stack-names.ts";
 import { claimedVolumes, wasOfOtherProject } from "../../src/model/volumes/owners.ts";
@@ -9,19 +10,18 @@ import { dictOf } from "../compose-file/core/dict.ts";
 import { volumeOf } from "../compose-file/core/model.ts";
 import { belongsTo } from "../compose-file/core/project/hooks.ts";
 import type { CliContext } from "../context.ts";
-import { waitForJobs } from "../releases/job-wait.ts";
+import { CliError } from "../errors.ts";
+import { dateText } from "../format/backup-times.ts";
+import { afterJobs } from "../releases/job-wait.ts";
 import { localUser } from "../releases/provenance.ts";
-import { removeAll, removeObjects, untilGone } from "../stack/removal.ts";
-import type { ApiService } from "../types.ts";
-import { backUpBeforeDown } from "./backup.ts";
+import { forgetReleases, removeObjects, untilGone } from "../stack/removal.ts";
 import { anonymousTargets } from "./core/anonymous-volumes.ts";
-import { isAnonymousVolume, mayBeVolumeOfPath } from "./core/names.ts";
+import { mayBeVolumeOfPath } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
 import { fullName } from "./core/project.ts";
-import { inStages } from "./core/service-order.ts";
 import { servicesOf } from "./core/services.ts";
-import { giveGrace, type StopFlags } from "./grace.ts";
 import { openOutline, type ProjectFlags } from "./open.ts";
+import { type PlanFlags, printPlan, requestFor } from "./plans.ts";
 import { readPaths } from "./remember.ts";
 import { noteReset } from "./reset.ts";
 import {
@@ -35,7 +35,7 @@ import {
   withOrphans,
 } from "./selection.ts";
 
-export interface DownFlags extends StopFlags {
+export interface DownFlags extends PlanFlags {
   readonly volumes?: boolean;
   readonly removeOrphans?: boolean;
   /** `all` or `local`. */
@@ -107,63 +107,53 @@ export async function down(
 ): Promise<void> {
   if (services.length > 0) return downNamed(context, flags, services, options);
   const scope = await openScope(context, flags);
-  const { stack, project } = scope;
-  const declaring = project ?? (options.volumes ? await withAllProfiles(context, flags) : null);
-  await waitForJobs(context, stack, options);
-  if (options.volumes !== true) {
-    await backUpBeforeDown(context, stack);
-    // Another user may have started a migration meanwhile.
-    await waitForJobs(context, stack, options);
-  }
+  const declaring =
+    scope.project ?? (options.volumes ? await withAllProfiles(context, flags) : null);
   const deployed = withOrphans(await select(context, scope, []), options);
-  if (deployed.chosen.length < deployed.all.length) {
-    await removeServices(context, deployed, options);
-  } else {
-    await giveGrace(
-      context,
-      stack,
-      deployed.all.map(({ Name }) => Name),
-      options,
-    );
-    await untilGone(context, stack, options.timeout, await removeProject(context, stack, options));
-  }
+  await takeDown(context, deployed, options);
   tellLeftOut(context, deployed, "down");
   await removeVolumes(
     context,
     deployed.chosen,
     options.volumes ? ownerTest(deployed, declaring) : () => false,
+    options,
   );
-  if (options.volumes) await tellKeptPaths(context, deployed, () => true);
+  if (options.volumes && !options.dryRun) await tellKeptPaths(context, deployed, () => true);
 }
 
-/** Has the leader remove these services, or all, and keep the releases. Returns their ids. */
-async function takeDown(
+/** Has the daemon remove the chosen services, and waits until their tasks have stopped. */
+export async function takeDown(
   context: CliContext,
-  name: string,
-  Services?: readonly string[],
-): Promise<readonly string[]> {
-  const input = {
-    params: { name },
-    query: { user: localUser() },
-    body: Services ? { Services } : {},
-  };
-  const removed = await context.client().own("POST /swarmd/v1/stacks/{name}/down", input);
-  for (const service of removed) context.out(`Removing service ${service.name}\n`);
-  return removed.map(({ id }) => id);
-}
-
-/** Returns the ids of the removed objects. The secrets and configs stay as long as the releases. */
-async function removeProject(
-  context: CliContext,
-  stack: string,
+  deployed: Deployed,
   options: DownFlags,
-): Promise<readonly string[]> {
-  if (!keepsReleases(options)) return removeAll(context, stack);
-  const services = await takeDown(context, stack);
-  // The services that are left are those of `compose run`.
-  const removed = [...services, ...(await removeObjects(context, stack, ["services", "networks"]))];
-  if (removed.length === 0) context.warn(`Nothing found in stack: ${stack}`);
-  return removed;
+): Promise<void> {
+  const { stack: name, all, chosen, isNamed } = deployed;
+  const body = {
+    ...requestFor(deployed, options),
+    ...(!keepsReleases(options) && { Forget: true }),
+    ...(options.volumes && { NoBackup: true }),
+  };
+  const query = { plan: options.dryRun, interruptJobs: options.interruptJobs, user: localUser() };
+  // Ctrl-C during the backup ends the request before it removes anything.
+  const input = { params: { name }, query, body, signal: context.interrupt };
+  const outcome = await afterJobs(context, name, options, () =>
+    context.client().own("POST /swarmd/v1/stacks/{name}/down", input),
+  );
+  if (outcome.backedUpAtMs !== undefined)
+    context.out(`${name} is backed up, as it was at ${dateText(outcome.backedUpAtMs)}.\n`);
+  printPlan(context, outcome, options);
+  if (options.dryRun) return;
+  const isPart = isNamed || chosen.length < all.length;
+  // The secrets and configs stay as long as the releases.
+  const rest =
+    isPart || keepsReleases(options)
+      ? []
+      : await removeObjects(context, name, ["secrets", "configs"]);
+  if (!isPart && !keepsReleases(options)) await forgetReleases(context.client(), name);
+  if (outcome.failures.length > 0) throw new CliError(outcome.failures.join("\n"));
+  if (!isPart && outcome.changes.length + outcome.losses.length + rest.length === 0)
+    context.warn(`Nothing found in stack: ${name}`);
+  await untilGone(context, name, options.timeout, outcome.removed, isPart);
 }
 
 function listVolumes(context: CliContext): Promise<readonly VolumeView[]> {
@@ -175,6 +165,7 @@ export async function removeVolumes(
   context: CliContext,
   specs: readonly ServiceSpec[],
   isChosen: (volume: VolumeView) => boolean,
+  { dryRun }: PlanFlags = {},
 ): Promise<void> {
   const client = context.client();
   const all = await listVolumes(context);
@@ -191,6 +182,7 @@ export async function removeVolumes(
   await changeEach(context, [...volumes.keys()], async place => {
     const { nodeId: node = "", name = "" } = volumes.get(place) ?? {};
     context.out(`Removing volume ${place}\n`);
+    if (dryRun) return;
     await client.own("DELETE /swarmd/v1/volumes/{node}/{name}", { params: { node, name } });
   });
 }
@@ -228,12 +220,11 @@ async function downNamed(
   options: DownFlags,
 ): Promise<void> {
   const deployed = withOrphans(withHookJobs(await openIfDeployed(context, flags, names)), options);
-  await waitForJobs(context, deployed.stack, options);
   // Before the first change, because the file may be invalid for a profile.
   const isOwn = options.volumes ? await ownerTestOfNamed(context, flags, deployed, names) : null;
-  await removeServices(context, deployed, { ...options, volumes: false });
-  await removeVolumes(context, deployed.chosen, isOwn ?? (() => false));
-  if (options.volumes)
+  await takeDown(context, deployed, { ...options, volumes: false });
+  await removeVolumes(context, deployed.chosen, isOwn ?? (() => false), options);
+  if (options.volumes && !options.dryRun)
     await tellKeptPaths(context, deployed, name =>
       deployed.chosen.some(spec => mountsVolume(spec, name)),
     );
@@ -275,34 +266,4 @@ async function tellKeptPaths(
     "The hosts keep the data of the project's paths, even if you delete those here. " +
       `To delete it:\n${lines.join("")}`,
   );
-}
-
-/** The networks, secrets and configs stay, because other services and the releases may use them. */
-export async function removeServices(
-  context: CliContext,
-  { stack, chosen }: Deployed,
-  options: DownFlags,
-): Promise<void> {
-  const names = chosen.map(({ Name }) => Name);
-  await giveGrace(context, stack, names, options);
-  const ids =
-    keepsReleases(options) && names.length > 0
-      ? await takeDown(context, stack, names)
-      : await removeOneByOne(context, chosen);
-  await untilGone(context, stack, options.timeout, ids, true);
-}
-
-async function removeOneByOne(
-  context: CliContext,
-  specs: Deployed["chosen"],
-): Promise<readonly string[]> {
-  const client = context.client();
-  const ids: string[] = [];
-  for (const { Name } of inStages(specs).flat().toReversed()) {
-    const { ID } = await client.get<ApiService>(`/services/${Name}`);
-    context.out(`Removing service ${Name}\n`);
-    await client.call("DELETE", `/services/${ID}`);
-    ids.push(ID);
-  }
-  return ids;
 }

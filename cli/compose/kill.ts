@@ -2,8 +2,8 @@ import { MS_PER_S, NS_PER_MS } from "../../src/base/units.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { SERVICE_DEFAULTS } from "../../src/model/service/defaults.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { withoutCompanions } from "../../src/model/service/restartable.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
-import { stopped } from "../../src/model/service/stopping.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import { ApiError, orNull } from "../client.ts";
@@ -11,12 +11,11 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
 import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
-import { editSpec } from "./edit.ts";
 import { downLines, isActive, type PlacedTask, placedTasks } from "./hosts.ts";
-import { refuseCompanions, stopServices, untilStopped, withoutCompanions } from "./lifecycle.ts";
+import { beginStop, untilStopped } from "./lifecycle.ts";
 import type { ProjectFlags } from "./open.ts";
+import { requestFor } from "./plans.ts";
 import { type Deployed, openIfDeployed, shortNames, withOrphans } from "./selection.ts";
-import { refuseUnkeptVolumes } from "./unkept-volumes.ts";
 import { unsentEdits } from "./unsent-files.ts";
 
 const KILL = /^(?:(?:SIG)?KILL|9)$/i;
@@ -47,8 +46,9 @@ export async function kill(
   const { stack, chosen } = deployed;
   const { signal } = flags;
   if ([KILL, ENDING, QUIT].some(kind => kind.test(signal)) && chosen.some(runsContinuously)) {
-    refuseCompanions(stack, withoutCompanions(chosen), "kill");
-    await refuseUnkeptVolumes(context, stack, chosen);
+    // The stop that follows the signal must not be refused.
+    const stop = { params: { name: stack }, query: { plan: true }, body: requestFor(deployed, {}) };
+    await context.client().own("POST /swarmd/v1/stacks/{name}/stop", stop);
     // A migration must not lose its database.
     await waitForJobs(context, stack, flags);
   }
@@ -61,7 +61,8 @@ export async function kill(
   if (tasks.length === 0) context.warn("No container to kill");
   for (const task of tasks) await send(context, stack, task, signal);
   const servers = withoutCompanions(chosen).filter(runsContinuously);
-  if (KILL.test(signal)) await stopServices(context, stack, servers, flags, deployed.all);
+  if (KILL.test(signal))
+    await untilStopped(context, stack, await beginStop(context, stack, servers), flags);
   else await stopEnded(context, { ...deployed, chosen: servers }, tasks, flags);
   const lost = downLines(stack, all);
   if (lost.length > 0) throw new CliError(`${lost.join("\n")}\nThese have not got the signal`);
@@ -118,11 +119,8 @@ async function stopEnded(
   const afterwards = "The signal is sent. If a container exits now, its restart policy applies.";
   await follow(context, { ...flags, afterwards }, async () => {
     for (const task of running) if (await hasExited(context, task)) running.delete(task);
-    for (const { Name } of open.filter(spec => !runs(spec))) {
-      context.out(`Stopping ${unscoped(stack, Name)}\n`);
-      await editSpec(context, Name, stopped);
-      ended.push(Name);
-    }
+    const exited = open.filter(spec => !runs(spec));
+    if (exited.length > 0) ended.push(...(await beginStop(context, stack, exited)));
     open = open.filter(runs);
     const awaited = shortNames(stack, open.filter(hasTime));
     return awaited.length === 0 ? undefined : new Pending(`${awaited.join(", ")} must exit`);

@@ -5,7 +5,7 @@ import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type Wait, type WaitFlags } from "../follow.ts";
 import { type JobWaitFlags, waitForJobs } from "../releases/job-wait.ts";
-import { stopServices } from "./lifecycle.ts";
+import { beginStop, untilStopped } from "./lifecycle.ts";
 
 /** Takes over the directories in which `docker compose` has a project's data. Their hosts copy them. */
 
@@ -55,7 +55,7 @@ export async function stopWriters(
   context.warn(
     "If this command fails from here on, repeat it: only up starts the services with their data",
   );
-  await stopServices(context, stack, writers, flags);
+  await untilStopped(context, stack, await beginStop(context, stack, writers), flags);
 }
 
 /** Waits for the move that makes a copy the data of its volume. */

@@ -1,5 +1,4 @@
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
-import { restarted } from "../../src/model/service/kept-containers.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
@@ -7,9 +6,8 @@ import { belongsTo } from "../compose-file/core/project/hooks.ts";
 import type { CliContext } from "../context.ts";
 import { servicesOf } from "./core/services.ts";
 import { down } from "./down.ts";
-import { editSpec } from "./edit.ts";
 import { compareFiles, refuseHarms } from "./harms.ts";
-import { isAtRest, isReachable, placedTasks } from "./hosts.ts";
+import { isReachable, placedTasks } from "./hosts.ts";
 import { scale, start } from "./lifecycle.ts";
 import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
 import { select, shortNames, withOrphans } from "./selection.ts";
@@ -57,20 +55,14 @@ export async function upWithoutRecreating(
       stack,
       others.map(({ spec }) => spec.Name),
     );
-    const exited = others.filter(
-      ({ spec }) => runsContinuously(spec) && !isStopped(spec) && isAtRest(spec, tasks),
-    );
-    for (const { spec } of exited) await editSpec(context, spec.Name, restarted);
     // `start` also waits for those that run already.
     const awaitsAll = flags.detach !== true || flags.wait === true;
-    const isIdle = (spec: NamedSpec): boolean =>
+    const lacksReplicas = (spec: NamedSpec): boolean =>
       runsContinuously(spec) &&
-      readService(spec).replicas > 0 &&
-      !tasks.some(task => task.service === spec.Name && isReachable(task));
+      tasks.filter(task => task.service === spec.Name && isReachable(task)).length <
+        readService(spec).replicas;
     const awaited = others
-      .filter(
-        other => awaitsAll || isStopped(other.spec) || exited.includes(other) || isIdle(other.spec),
-      )
+      .filter(({ spec }) => awaitsAll || isStopped(spec) || lacksReplicas(spec))
       .map(({ name }) => name);
     if (awaited.length > 0) await start(context, projectFlags, awaited, flags);
     if (counts.length > 0) await scale(context, projectFlags, counts, flags);

@@ -14,6 +14,7 @@ import { contentHexOf, isClusterImage } from "../../src/model/service/options/cl
 import { BUILD_TAG, isProjectImage } from "../../src/model/service/options/project-files.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
+import { uniqueName } from "../../src/model/text/made-up-names.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { SendMeter } from "../format/send-meter.ts";
@@ -24,7 +25,7 @@ import { authHeader } from "../stack/requests/service-image.ts";
 import type { ApiNode } from "../types.ts";
 import { Builds, type BuiltImage } from "./builds.ts";
 import { architectureOf, byFrequency } from "./core/architectures.ts";
-import { nextBuildTag, repositoryName, uniqueName } from "./core/names.ts";
+import { nextBuildTag, repositoryName } from "./core/names.ts";
 import { KEEPS_IMAGE } from "./core/plan-text.ts";
 import type {
   Build,

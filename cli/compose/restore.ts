@@ -1,13 +1,11 @@
 import { MS_PER_MINUTE } from "../../src/base/units.ts";
 import type { ProjectRestoreView, RestoreProgress } from "../../src/model/answers/project-data.ts";
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
-import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
 import { isStopped } from "../../src/model/service/stopping.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { composeCommand, undoCommand } from "../../src/model/text/compose-commands.ts";
-import { ApiError } from "../client.ts";
 import { confirm } from "../confirm.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
@@ -20,7 +18,6 @@ import { localUser } from "../releases/provenance.ts";
 import { SupersededError, waitForRelease } from "../releases/release-wait.ts";
 import { type RollbackFlags, releaseNumber } from "../releases/releases.ts";
 import { statusOf } from "./open.ts";
-import { type Deployed, shortNames } from "./selection.ts";
 
 export interface UndoFlags extends RollbackFlags {
   readonly yes?: boolean;
@@ -99,7 +96,10 @@ async function undo(
   const open = flags.dryRun === true ? undefined : await openRestore(context, name, wish);
   if (open !== undefined) context.out(`The restore of ${name} is already in progress\n`);
   if (open !== undefined && flags.interruptJobs === true)
-    await consent(context, name, { interruptJobs: true });
+    await context.client().own("POST /swarmd/v1/stacks/{name}/consent", {
+      params: { name },
+      query: { interruptJobs: true },
+    });
   const waits = flags.dryRun !== true && flags.detach !== true;
   const before = waits ? await reportsBefore(context, { stack: name }) : NO_REPORTS;
   const plan = open === undefined ? await start(context, name, wish, flags) : undefined;
@@ -160,44 +160,6 @@ function resultLines(
     `${name} ${what}${except}${caveats.length > 0 ? `, but ${caveats.join(", and ")}` : ""}.`,
     ...todo("Not yet run on this data", unseenJobs, "up"),
   ];
-}
-
-function consent(
-  context: CliContext,
-  name: string,
-  query: { readonly mixedData: true } | { readonly interruptJobs: true },
-): Promise<unknown> {
-  return context.client().own("POST /swarmd/v1/stacks/{name}/consent", { params: { name }, query });
-}
-
-/** Before services start. To start the whole project accepts what a failed restore has left. */
-export async function settleRestore(
-  context: CliContext,
-  { stack: name, all }: Deployed,
-  starting: readonly NamedSpec[],
-): Promise<void> {
-  const restores = await restoresOf(context, name).catch((error: unknown) => {
-    // A user may lack the right to see a volume.
-    if (error instanceof ApiError && [403, 404].includes(error.status)) return [];
-    throw error;
-  });
-  const running = restores.find(({ state }) => state === "running");
-  if (running !== undefined)
-    throw new CliError(
-      `the data of ${name} is being restored, so no service can start yet: ${running.text}`,
-    );
-  if (!restores.some(({ phase }) => phase === "torn")) return;
-  const problem = `a restore of ${name} has failed half-way, so its volumes may not fit each other`;
-  const stopped = all.filter(isStopped);
-  if (!stopped.every(spec => starting.includes(spec))) {
-    // Names also reach the services of other files and profiles.
-    const command = composeCommand(name, `start ${shortNames(name, stopped).join(" ")}`);
-    throw new CliError(
-      `${problem}. To finish it, see swarmd status. To accept the data as it is: ${command}`,
-    );
-  }
-  context.warn(`warning: ${problem}`);
-  await consent(context, name, { mixedData: true });
 }
 
 /** A rollback that is repeated continues the first one, and does not undo it. */

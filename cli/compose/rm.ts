@@ -7,7 +7,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import type { JobWaitFlags } from "../releases/job-wait.ts";
 import { anonymousTargets } from "./core/anonymous-volumes.ts";
-import { mountsVolume, removeServices, removeVolumes } from "./down.ts";
+import { mountsVolume, removeVolumes, takeDown } from "./down.ts";
 import { isAtRest, tasksWithWarnings } from "./hosts.ts";
 import { stopChosen } from "./lifecycle.ts";
 import type { ProjectFlags } from "./open.ts";
@@ -54,8 +54,9 @@ export async function rm(
     // A service may have started while the question was open.
     return rm(context, project, shortNames(stack, chosen), { ...wait, volumes, force: true });
   }
-  const removed = withHookJobs({ ...deployed, chosen });
-  await removeServices(context, removed, wait);
+  const removed = withHookJobs({ ...deployed, chosen, isNamed: true });
+  // A running job loses nothing with services that do not run.
+  await takeDown(context, removed, { ...wait, interruptJobs: true });
   await removeVolumes(context, removed.chosen, volume => volumes && isOwn(removed, volume));
 }
 

@@ -1,10 +1,13 @@
 import type { OldDirectory } from "../../src/model/answers/stack-views.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
-import { isEngineVolumeName, mayHaveUnkeptVolumes } from "../../src/model/service/image-volumes.ts";
+import {
+  isEngineVolumeName,
+  needsVolumeCheck,
+  unkeptVolumeText,
+} from "../../src/model/service/image-volumes.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import type { CliContext } from "../context.ts";
-import { CliError } from "../errors.ts";
 import { isReachable, placedTasks } from "./hosts.ts";
 
 interface Container {
@@ -27,10 +30,7 @@ export async function unkeptVolumes(
   specs: readonly NamedSpec[],
   copied: readonly OldDirectory[] = [],
 ): Promise<readonly string[]> {
-  // Many files name a digest without that policy. Their commands must not depend on an answer of each host.
-  const names = specs
-    .filter(spec => mayHaveUnkeptVolumes(spec) && !readService(spec).image.includes("@"))
-    .map(({ Name }) => Name);
+  const names = specs.filter(needsVolumeCheck).map(({ Name }) => Name);
   if (names.length === 0) return [];
   const named = specs.flatMap(spec => readService(spec).mounts).map(({ Source }) => Source);
   const tasks = (await placedTasks(context, stack, names)).filter(isReachable);
@@ -45,23 +45,8 @@ export async function unkeptVolumes(
         !copied.some(({ path }) => path === Source),
     );
     if (lost === undefined) continue;
-    const own = unscoped(stack, service);
-    return [
-      `${own} has ${lost.Destination} in the anonymous volume ${lost.Name} on ${host}, ` +
-        "which a new container would not get.\n" +
-        "To keep the data, run swarmd compose up as an admin, " +
-        "with the same image and mounts.\n" +
-        `To continue without it: swarmd compose down ${own}`,
-    ];
+    const { Name: volume = "", Destination: target } = lost;
+    return [unkeptVolumeText({ service: unscoped(stack, service), target, volume, host })];
   }
   return [];
-}
-
-export async function refuseUnkeptVolumes(
-  context: CliContext,
-  stack: string,
-  specs: readonly NamedSpec[],
-): Promise<void> {
-  const [text] = await unkeptVolumes(context, stack, specs);
-  if (text !== undefined) throw new CliError(text);
 }

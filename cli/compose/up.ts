@@ -7,6 +7,7 @@ import { lostHosts } from "../../src/model/harms/lost-hosts.ts";
 import { specsOf } from "../../src/model/harms/specs.ts";
 import { harmsOfCheckout } from "../../src/model/harms/table.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { isRestartable, withoutCompanions } from "../../src/model/service/restartable.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
 import { isStopped, stopped } from "../../src/model/service/stopping.ts";
 import type { Provenance, ReleaseFiles } from "../../src/model/state/release-rows.ts";
@@ -38,7 +39,7 @@ import { fetchImages, spreadSentImages, withNewRegistryImage } from "./fetch-ima
 import { giveGrace, type StopFlags } from "./grace.ts";
 import { type ConsentFlags, compareFiles, consentTo, refuseHarms } from "./harms.ts";
 import { readProjectAhead, tasksWithWarnings } from "./hosts.ts";
-import { recreate, restartable, untilStopped } from "./lifecycle.ts";
+import { recreate, untilStopped } from "./lifecycle.ts";
 import { copyDirectories, stopWriters } from "./move-in.ts";
 import { openProject, type ProjectFlags, sharesWithOriginal, statusOf } from "./open.ts";
 import { type PreparedProject, type PrepareFlags, prepare, withAuth } from "./prepare.ts";
@@ -191,7 +192,7 @@ function withHeld(request: StackRequest, held: readonly string[]): StackRequest 
   const Services = (request.Services ?? []).map(spec =>
     held.includes(spec.Name ?? "") && readService(spec).main === null ? stopped(spec) : spec,
   );
-  return { ...request, Services, RestartsWith: {} };
+  return { ...request, Services, RestartsWith: {}, OnlyCreates: true };
 }
 
 async function untilCreated(context: CliContext, plan: Plan, flags: UpFlags): Promise<void> {
@@ -271,9 +272,11 @@ async function askLeader(
       submit(context, draft, { ...draft.planned.request, Recreate }, { plan: true, specs: true }),
     );
   const outcome = await ask([]);
-  // A stopped service must not first start in its old container.
+  // A service that the deployment starts must not first start in its old container.
+  const starts = ({ Name }: NamedSpec): boolean =>
+    (outcome.steps ?? []).some(({ name }) => name === Name);
   const Recreate = (forceRecreate ? recreatedBy(draft) : [])
-    .filter(spec => outcome.release > 0 || isStopped(spec) || onlyCreates)
+    .filter(spec => outcome.release > 0 || starts(spec) || onlyCreates)
     .map(({ Name }) => Name);
   return { outcome: Recreate.length === 0 ? outcome : await ask(Recreate), Recreate };
 }
@@ -314,7 +317,7 @@ function recreatedBy({ project, named, deployed }: Draft): readonly NamedSpec[] 
     fullName(project, service),
   );
   const chosen = deployed.filter(({ Name }) => names.includes(Name));
-  return restartable(chosen, true);
+  return withoutCompanions(chosen).filter(spec => isRestartable(spec, true));
 }
 
 /** Waits for running jobs, backs up the data, and makes the release. */

@@ -160,6 +160,7 @@ export async function rollBack(
     context.out(`${name} ${isPlan ? "would return" : "returns"} to release ${returnsTo}:\n`);
     for (const line of changes) context.out(`  ${line}\n`);
   } else context.out(`${name} has the services of release ${returnsTo} already\n`);
+  for (const line of planned.losses) context.out(`${line}\n`);
   for (const line of planned.warnings) context.warn(`warning: ${line}`);
   const awaited = release || open?.number;
   if (!awaited || !waits) return;

@@ -198,7 +198,11 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "POST /swarmd/v1/stacks/{name}/backups": stack,
   "POST /swarmd/v1/stacks/{name}/restore": stack,
   "POST /swarmd/v1/stacks/{name}/consent": stack,
-  "POST /swarmd/v1/stacks/{name}/down": p => ({ ...stack(p), json: { Services: [`${p}_none`] } }),
+  "POST /swarmd/v1/stacks/{name}/stop": p => ({ ...stack(p), json: { Services: [] } }),
+  "POST /swarmd/v1/stacks/{name}/start": p => ({ ...stack(p), json: { Services: [] } }),
+  "POST /swarmd/v1/stacks/{name}/restart": p => ({ ...stack(p), json: { Services: [] } }),
+  "POST /swarmd/v1/stacks/{name}/scale": p => ({ ...stack(p), json: { Services: [] } }),
+  "POST /swarmd/v1/stacks/{name}/down": p => ({ ...stack(p), json: { Services: [] } }),
   "POST /swarmd/v1/stacks/{name}/grace": p => ({ ...stack(p), json: { Services: [`${p}_none`] } }),
   "POST /swarmd/v1/stacks/{name}/pulled": p => ({
     ...stack(p),

@@ -1,4 +1,5 @@
 import type { ProjectData } from "../../src/model/answers/project-data.ts";
+import type { DownOutcome } from "../../src/model/answers/project-plan.ts";
 import type { ServiceCondition, ServiceReport } from "../../src/model/answers/service-report.ts";
 import type { DeployOutcome, StackStatus } from "../../src/model/answers/stack-views.ts";
 
@@ -29,6 +30,15 @@ export const NO_CHANGES: DeployOutcome = {
 
 export const NO_DATA: ProjectData = { volumes: [], restores: [], oldDumps: [], unsaved: [] };
 
+export const NO_DOWN: DownOutcome = {
+  changes: [],
+  losses: [],
+  warnings: [],
+  services: [],
+  removed: [],
+  failures: [],
+};
+
 /** A service with one replica, whose id is its name. */
 export function aReport(
   name: string,
@@ -55,7 +65,7 @@ export const EMPTY_SHOP = {
   "GET /swarmd/v1/stacks/shop/directory-edits": [],
   "GET /swarmd/v1/stacks/shop/lost-images": {},
   "POST /swarmd/v1/stacks/shop/deploy": NO_CHANGES,
-  "POST /swarmd/v1/stacks/shop/down": [],
+  "POST /swarmd/v1/stacks/shop/down": NO_DOWN,
   "DELETE /swarmd/v1/stacks/shop/releases": { releases: 0 },
   "POST /swarmd/v1/images/fetch": [],
 };

@@ -94,6 +94,8 @@ export class ProjectCluster extends SimCluster {
   preparesRollbacks = true;
   /** Whether the planners run between the writes of an operation, as they may on a real leader. */
   plansAfterEachWrite = false;
+  /** What happens while an operation waits for a change. */
+  duringWait = (): void => undefined;
   /** The images of the tasks that have started, in order. */
   readonly started: string[] = [];
   /** By node id: the paths with data. */
@@ -147,6 +149,7 @@ export class ProjectCluster extends SimCluster {
       serviceChecks: SERVICE_CHECKS,
       warn: text => void this.warnings.push(text),
       pause: async () => undefined,
+      waitFor: async () => this.duringWait(),
       submit: async changes => {
         await this.store.submit(changes, never);
         if (this.plansAfterEachWrite) this.settle();

@@ -1,7 +1,7 @@
 import type { DeployOutcome } from "../../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { isAnonymousVolume } from "../../../src/model/service/anonymous-volumes.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import { isAnonymousVolume } from "./names.ts";
 
 /** Anonymous volumes outlive their containers here, so they can hide the files of a newer image. */
 

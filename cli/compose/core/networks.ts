@@ -1,6 +1,7 @@
 import { isDnsName } from "../../../src/model/api/validate-names.ts";
 import { isEverywhere } from "../../../src/model/service/options/publish-address.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
+import { uniqueName } from "../../../src/model/text/made-up-names.ts";
 import { mainServiceOf } from "../../compose-file/core/companions.ts";
 import { byText, type Dict, dictOf, mapValues, without } from "../../compose-file/core/dict.ts";
 import { composeError, quoted } from "../../compose-file/core/errors.ts";
@@ -8,7 +9,7 @@ import { Faults } from "../../compose-file/core/faults.ts";
 import { type ComposeFile, type ComposeService, networkOf } from "../../compose-file/core/model.ts";
 import { DEFAULT_NETWORK } from "../../compose-file/core/names.ts";
 import { parseAddress } from "../../compose-file/core/ports.ts";
-import { containerName, innerName, uniqueName } from "./names.ts";
+import { containerName, innerName } from "./names.ts";
 import type { Differ } from "./notes.ts";
 import type { Project } from "./project.ts";
 import { serviceOfContainer, servicesOf, withServices } from "./services.ts";

@@ -7,7 +7,8 @@ import { givenName } from "../../../src/model/service/options/cluster-image.ts";
 import { FILES_TAG, filesOf, splitRank } from "../../../src/model/service/options/project-files.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { scoped, unscoped } from "../../../src/model/state/stack-names.ts";
-import { repositoryName, uniqueName } from "./names.ts";
+import { uniqueName } from "../../../src/model/text/made-up-names.ts";
+import { repositoryName } from "./names.ts";
 
 /** What the cluster remembers about the paths of a project: in the deployed specs, and in the volumes. */
 

@@ -1,10 +1,10 @@
 import { fnvHash } from "../../../src/base/hash.ts";
 import type { DeployOutcome } from "../../../src/model/answers/stack-views.ts";
+import { isAnonymousVolume } from "../../../src/model/service/anonymous-volumes.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { unscoped } from "../../../src/model/state/stack-names.ts";
 import { composeCommand } from "../../../src/model/text/compose-commands.ts";
 import { reusedVolumeLines } from "./anonymous-volumes.ts";
-import { isAnonymousVolume } from "./names.ts";
 import type { Notes, ServiceNote } from "./notes.ts";
 import type { Project } from "./project.ts";
 import type { Shares } from "./shares.ts";
@@ -80,10 +80,11 @@ export function planText(facts: PlanFacts, isWhole: boolean): string {
 }
 
 /** docker compose runs each job again with every `up`. */
-export function skippedJobsText({ project, translation, outcome: { steps } }: PlanFacts): string {
+export function skippedJobsText({ project, translation, outcome }: PlanFacts): string {
+  const { steps, finished = [] } = outcome;
   const jobs = (translation.request.Services ?? [])
     .map(readService)
-    .filter(({ isJob, schedule }) => isJob && schedule === null)
+    .filter(({ name, isJob, schedule }) => (isJob && schedule === null) || finished.includes(name))
     .filter(({ name }) => steps?.every(step => step.name !== name))
     .map(({ name }) => unscoped(project.name, name));
   if (jobs.length === 0) return "";

@@ -1,10 +1,11 @@
-import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
+import {
+  anonymousVolume,
+  isAnonymousVolume,
+} from "../../../src/model/service/anonymous-volumes.ts";
 import { isDatabaseDirectory } from "../../../src/model/service/database-servers.ts";
-import { withMounts } from "../../../src/model/service/edit-spec.ts";
 import { isLocalFileSystem } from "../../../src/model/service/local-volumes.ts";
 import { DATA_LABEL } from "../../../src/model/service/options/data.ts";
 import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
-import { readService } from "../../../src/model/service/read-service.ts";
 import { scoped } from "../../../src/model/state/stack-names.ts";
 import { cleanPath } from "../../../src/model/text/clean-path.ts";
 import { isStep } from "../../compose-file/core/depends-on.ts";
@@ -18,7 +19,6 @@ import {
   volumeOf,
 } from "../../compose-file/core/model.ts";
 import { isWithin, relativePath } from "../../compose-file/core/paths.ts";
-import { anonymousVolume, isAnonymousVolume } from "./names.ts";
 import type { Differ } from "./notes.ts";
 import { withObjectsOf } from "./objects.ts";
 import { pathLabels } from "./path-labels.ts";
@@ -139,18 +139,6 @@ function named(
   const slot = hasReplicas(service) ? "{{.Task.Slot}}" : "1";
   const volume = anonymousVolume(project, name, mount.target ?? "", slot);
   return { ...mount, source: GENERATED + volume };
-}
-
-/** A deployed service with the anonymous volumes that `named` gives to several replicas. */
-export function withVolumePerReplica(spec: NamedSpec, project: string, name: string): NamedSpec {
-  const { mounts } = readService(spec);
-  if (mounts.length === 0) return spec;
-  const Mounts = mounts.map(mount => {
-    const inSlot = (slot: string): string =>
-      anonymousVolume(project, name, mount.Target ?? "", slot);
-    return mount.Source === inSlot("1") ? { ...mount, Source: inSlot("{{.Task.Slot}}") } : mount;
-  });
-  return withMounts(spec, Mounts);
 }
 
 /** The service and the mode of each entry of `volumes_from`. */

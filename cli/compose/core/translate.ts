@@ -71,15 +71,15 @@ export interface Translation {
   readonly notes: Notes;
 }
 
-/** For each selected service, its dependencies with `restart: true`. All have their full names. */
-export function restartCauses(project: Project): ReadonlyMap<string, readonly string[]> {
+/** For each selected service, its dependencies with `restart: true`, as `RestartsWith` of a request. */
+export function restartCauses(project: Project): Readonly<Record<string, string>> {
   const services = dictOf(project.resolved["services"]);
-  return new Map(
+  return Object.fromEntries(
     [...project.selected].flatMap(name => {
       const causes = Object.entries(dictOf(dictOf(services[name])["depends_on"]))
         .filter(([, dependency]) => String(dictOf(dependency)["restart"]) === "true")
         .map(([other]) => fullName(project, other));
-      return causes.length === 0 ? [] : [[fullName(project, name), causes]];
+      return causes.length === 0 ? [] : [[fullName(project, name), causes.join()]];
     }),
   );
 }
@@ -275,7 +275,6 @@ export function translate(
   );
   const deployed = new Set([...project.selected].map(name => fullName(project, name)));
   const volumes = volumesOf(stack, file);
-  const restarts = [...restartCauses(project)].map(([name, causes]) => [name, causes.join()]);
   const { paths, stale } = affectedPaths(project, planned, memory);
   const Remounts = stale.map(mount =>
     remountOf(mount, planned, owned, { project, filesOf: readyOf }),
@@ -297,7 +296,7 @@ export function translate(
         exposedTcpPorts(service).join(),
       ]),
     ),
-    ...(restarts.length > 0 && { RestartsWith: Object.fromEntries(restarts) }),
+    ...omitEmpty({ RestartsWith: restartCauses(project) }),
     ...(Remounts.length > 0 && { Remounts }),
     ContainerNames: Object.fromEntries(
       servicesOf(whole).map(([name, { container_name = "" }]) => [

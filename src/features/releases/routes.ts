@@ -1,6 +1,11 @@
 import { boolParam, countParam, textParam } from "../../api/http/query.ts";
 import { checkDigests, checkImages } from "../../api/images/rights.ts";
 import { type ApiRoute, operationRoutesOf, ownRoute } from "../../api/route.ts";
+import {
+  DOWN_REQUEST_SHAPE,
+  LIFECYCLE_REQUEST_SHAPE,
+  type LifecycleAction,
+} from "../../model/answers/project-plan.ts";
 import { STACK_REQUEST_SHAPE } from "../../model/answers/stack-request.ts";
 import { STRING, STRINGS, struct } from "../../model/api/shape.ts";
 import type { ReleaseOperations } from "./operations.ts";
@@ -9,6 +14,31 @@ const operationRoute = operationRoutesOf<ReleaseOperations>();
 
 const PROVENANCE = { user: textParam(), commit: textParam() };
 const PROVENANCE_HELP = "`?commit=` and, on the socket, `?user=` are recorded in the history.";
+
+const PLAN_QUERY = { plan: boolParam, interruptJobs: boolParam };
+const PLAN_HELP =
+  "Returns its plan. `?plan=true`: changes nothing. `?interruptJobs=true`: waits for no job.";
+
+function lifecycleRoute<const Action extends LifecycleAction>(action: Action, help: string) {
+  const route = operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/stacks/{name}/",
+    page: "write",
+    operation: "stack.operate",
+    query: PLAN_QUERY,
+    body: LIFECYCLE_REQUEST_SHAPE,
+    args: ({ params, query, body }, { deps }) => ({
+      ...params,
+      id: deps.ids.newId(),
+      action,
+      request: body,
+      isPlan: query.plan,
+      interruptsJobs: query.interruptJobs,
+    }),
+    help: `${help} ${PLAN_HELP}`,
+  });
+  return { ...route, pattern: `${route.pattern}${action}` as const };
+}
 
 /** Routes of swarmd for whole stacks and their releases. */
 export const STACK_ROUTES = [
@@ -125,14 +155,36 @@ export const STACK_ROUTES = [
     operation: "stack.forget",
     help: "Removes the releases of a stack without services.",
   }),
+  lifecycleRoute(
+    "stop",
+    "Stops `Services`, or else all services of the stack, and keeps their containers.",
+  ),
+  lifecycleRoute(
+    "start",
+    "Starts each replica of `Services` and their dependencies that does not run, or else of all services.",
+  ),
+  lifecycleRoute(
+    "restart",
+    "Restarts `Services`, or else all services of the stack except its jobs.",
+  ),
+  lifecycleRoute("scale", "Sets the numbers of replicas, which `Replicas` has by service."),
   operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/stacks/{name}/down",
+    page: "write",
     operation: "stack.down",
-    query: { user: textParam() },
-    body: struct("down", { Services: STRINGS }),
-    args: ({ params, query, body }) => ({ ...params, ...query, services: body.Services ?? null }),
-    help: "Removes `Services`, or else all services of the stack, and keeps its releases.",
+    query: { ...PLAN_QUERY, user: textParam() },
+    body: DOWN_REQUEST_SHAPE,
+    args: ({ params, query: { plan, interruptJobs, user }, body }) => ({
+      ...params,
+      user,
+      request: body,
+      isPlan: plan,
+      interruptsJobs: interruptJobs,
+    }),
+    help:
+      "Removes `Services`, or else backs the stack up and removes all its services and networks. " +
+      `It keeps its releases. ${PLAN_HELP}`,
   }),
   operationRoute({
     method: "POST",

@@ -100,3 +100,7 @@ export interface ProjectRestoreView {
   /** Set if the code of another release than the restored one had run on the data, such as `release 4`. */
   readonly otherCode?: string;
 }
+
+export function oldDumpText(service: string): string {
+  return `${service} does not run, so this backup has only its previous dump`;
+}

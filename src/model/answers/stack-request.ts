@@ -6,7 +6,7 @@ import {
   SERVICE_SPEC_SHAPE,
 } from "../api/api-shapes.ts";
 import type { NamedSpec } from "../api/service-spec.ts";
-import { list, STRING, STRING_MAP, STRINGS, struct, type TypeOf } from "../api/shape.ts";
+import { BOOL, list, STRING, STRING_MAP, STRINGS, struct, type TypeOf } from "../api/shape.ts";
 
 /** New mounts for a deployed service, in place of and below one that does not show what others write. */
 const REMOUNT = struct("remount", { Service: STRING, Stale: MOUNT, Mounts: list(MOUNT) });
@@ -36,6 +36,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   RestartsWith: STRING_MAP,
   /** Services that get new containers even if they have not changed. */
   Recreate: STRINGS,
+  /** Replicas that have ended are not started again. */
+  OnlyCreates: BOOL,
   /** The `container_name` by service. Absent: the names stay as they are. */
   ContainerNames: STRING_MAP,
   /** They apply only to services that `Services` lacks. */

@@ -172,12 +172,16 @@ export interface DeployOutcome extends StackOutcome {
   readonly needsBackup?: boolean;
   /** In a plan: the deployment runs new code of any kind, so a backup should come first if possible. */
   readonly wantsBackup?: boolean;
+  /** In a plan: the services that have exited with 0, and count as completed jobs. */
+  readonly finished?: readonly string[];
   /** In a plan: that backup can be prepared while the images are sent. */
   readonly canPrepareBackup?: boolean;
 }
 
 export interface RollbackOutcome extends StackOutcome {
   readonly returnsTo: number;
+  /** What is deleted for good, as in `ProjectPlan`. */
+  readonly losses: readonly string[];
   readonly warnings: readonly string[];
 }
 

@@ -65,11 +65,7 @@ export const INT = integer("int", -(2 ** 63), 2 ** 63);
 export const DURATION = integer("time.Duration", -(2 ** 63), 2 ** 63);
 export const FILE_MODE = integer("fs.FileMode", 0, 2 ** 32 - 1);
 export const STRINGS = list(STRING);
-export const STRING_MAP: Shape<Readonly<Record<string, string>>> = {
-  kind: "map",
-  go: "map[string]string",
-  value: STRING,
-};
+export const STRING_MAP = map(STRING);
 
 /**
  * An integer with inclusive bounds. The 64-bit bounds are one more than Go's, because JSON.parse rounds
@@ -103,6 +99,10 @@ export function oneOf<const T extends string>(
 /** Whether the string is one of the allowed values, or empty. */
 export function isOneOf({ values }: Words, text: string): boolean {
   return text === "" || values.includes(text);
+}
+
+export function map<T>(value: Shape<T>): Shape<Readonly<Record<string, T>>> {
+  return { kind: "map", go: `map[string]${value.go}`, value };
 }
 
 export function list<T>(item: Shape<T>, go = `[]${item.go}`): Shape<readonly T[]> {

@@ -44,6 +44,29 @@ export function mayHaveUnkeptVolumes(spec: ServiceSpec | undefined): boolean {
 }
 
 /**
+ * Whether the service's containers must be searched for such volumes before they end. Many files name a
+ * digest without that policy, and their commands must not depend on an answer of each host.
+ */
+export function needsVolumeCheck(spec: ServiceSpec): boolean {
+  return mayHaveUnkeptVolumes(spec) && !readService(spec).image.includes("@");
+}
+
+/** `service` is the name in the compose file. */
+export function unkeptVolumeText({
+  service,
+  target,
+  volume,
+  host,
+}: Readonly<Record<"service" | "target" | "volume" | "host", string>>): string {
+  return (
+    `${service} has ${target} in the anonymous volume ${volume} on ${host}, ` +
+    "which a new container would not get.\n" +
+    "To keep the data, run swarmd compose up as an admin, with the same image and mounts.\n" +
+    `To continue without it: swarmd compose down ${service}`
+  );
+}
+
+/**
  * STORED(0.6): in a rollback to a spec with `mayHaveUnkeptVolumes`, keeps the volumes that hold its
  * data now. Also keeps the update order, so that two containers do not open that data.
  */

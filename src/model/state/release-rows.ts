@@ -48,6 +48,8 @@ export interface Release extends RowMeta {
   readonly files?: ReleaseFiles;
   /** The networks that are not internal, although the files say so. Absent if that is not known. */
   readonly openNetworks?: readonly string[];
+  /** By service: its dependencies with `restart: true`, separated by commas. STORED(0.8): absent. */
+  readonly restartsWith?: Readonly<Record<string, string>>;
   /** The names of the variables that had values, and the files of `env_file` (src/model/harms/inputs.ts). */
   readonly inputs?: readonly string[];
   /** Fingerprints of the advice that the user saw with this deployment. The next one does not repeat it. */

@@ -121,7 +121,7 @@ const decodeBytes: Decoder<"bytes"> = (shape, value, place) => {
 const decodeMap: Decoder<"map"> = (shape, value, place) => {
   const entries = entriesOf(shape, value, place);
   return Object.fromEntries(
-    entries.map(([key, item]) => [key, decode(shape.value, item, place) ?? ""]),
+    entries.map(([key, item]) => [key, decode(shape.value, item, place) ?? zeroOf(shape.value)]),
   );
 };
 
@@ -131,7 +131,7 @@ const decodeList: Decoder<"list"> = (shape, value, place) => {
   return value.map((item: unknown) => decode(shape.item, item, place) ?? zeroOf(shape.item));
 };
 
-/** The value that Go uses for null in a slice. */
+/** The value that Go uses for null in a slice or a map. */
 function zeroOf(shape: Shape): unknown {
   if (shape.kind === "string" || shape.kind === "bytes") return "";
   if (shape.kind === "bool") return false;

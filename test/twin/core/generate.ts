@@ -1,5 +1,5 @@
-import { anonymousVolume } from "../../../cli/compose/core/names.ts";
 import { randomInt, SeededRng } from "../../../src/base/rng.ts";
+import { anonymousVolume } from "../../../src/model/service/anonymous-volumes.ts";
 import { LEAVE_LABEL } from "../../../src/model/service/options/left-data.ts";
 import { unscoped } from "../../../src/model/state/stack-names.ts";
 import {

@@ -1,15 +1,16 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { ApiError } from "../../../cli/client.ts";
-import { anonymousVolume } from "../../../cli/compose/core/names.ts";
 import { openProject } from "../../../cli/compose/open.ts";
 import { clusterVolumeName } from "../../../cli/compose/volume-names.ts";
 import { otherWord } from "../../../cli/help/other-words.ts";
 import { addCommands, newContext, newProgram } from "../../../cli/program.ts";
 import { NO_RUNS } from "../../../src/features/releases/core/steps.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
+import { anonymousVolume } from "../../../src/model/service/anonymous-volumes.ts";
 import { stopped } from "../../../src/model/service/stopping.ts";
-import { aReport, EMPTY_SHOP, NO_DATA, NO_STACK, reporting } from "../../support/cli-answers.ts";
+import { aReport, EMPTY_SHOP, NO_DOWN, NO_STACK, reporting } from "../../support/cli-answers.ts";
+import { operating } from "../../support/cli-operations.ts";
 import { fakeDaemon, inTurn, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 
@@ -21,11 +22,12 @@ services:
   later: { image: "web:1", pull_policy: never, profiles: [tools] }
 volumes: { db: {}, other: { name: custom } }
 `;
+const OLD = `sha256:${"0".repeat(64)}`;
 const spec = (name: string, more: object = {}, labels: object = {}): NamedSpec => ({
   Name: `shop_${name}`,
   Labels: { "com.docker.stack.namespace": "shop", "swarmd.compose": "true", ...labels },
   Mode: { Replicated: { Replicas: 2 } },
-  TaskTemplate: { ContainerSpec: { Image: `${name}:1@sha256:old` } },
+  TaskTemplate: { ContainerSpec: { Image: `${name}:1@${OLD}` } },
   ...more,
 });
 const DB = spec("db", {}, { "com.docker.stack.image": "db:1" });
@@ -48,8 +50,10 @@ const task = (name: string, NodeID: string, more: object = {}) => ({
 async function compose(t: Test, line: string, specs = [DB, MIGRATE, WEB], more: object = {}) {
   const services = specs.map(Spec => ({ ID: Spec.Name, Spec, Version: { Index: 1 } }));
   const ready = specs.map(({ Name: name }) => ({ name, state: "ready", text: "2/2 running" }));
+  const operations = operating(specs);
   const { socket, seen } = await fakeDaemon(t, {
     ...EMPTY_SHOP,
+    ...operations.answers,
     ...reporting(specs.map(({ Name }) => aReport(Name))),
     "GET /swarmd/v1/stacks/shop": { ...NO_STACK, services: ready, specs },
     "GET /services": services,
@@ -68,7 +72,8 @@ async function compose(t: Test, line: string, specs = [DB, MIGRATE, WEB], more: 
   );
   const updates = seen
     .filter(({ url }) => url.includes("/update"))
-    .map(({ body }) => body as NamedSpec);
+    .map(({ body }) => body as NamedSpec)
+    .concat(operations.changed);
   return { ...ran, seen, updates, changed: updates.map(({ Name }) => Name.slice("shop_".length)) };
 }
 
@@ -265,7 +270,7 @@ t.test("pull leaves the new image for the next up", async t => {
   t.strictSame(updates, [
     { ...DB, Labels: { ...DB.Labels, "swarmd.compose.pulled": "db:1@sha256:new" } },
   ]);
-  t.match(await compose(t, "compose pull db", undefined, resolve({ Image: "db:1@sha256:old" })), {
+  t.match(await compose(t, "compose pull db", undefined, resolve({ Image: `db:1@${OLD}` })), {
     out: "db: db:1 is up to date\n",
     updates: { length: 0 },
   });
@@ -325,26 +330,37 @@ t.test("down --volumes keeps the last writes before a failover", async t => {
   t.match(JSON.stringify(ran), "m3/shop_db stays, because it has the last writes");
 });
 
-t.test("down backs the project up first, and continues if that fails", async t => {
-  const down = (volume: object) =>
+t.test("down shows what the daemon has backed up, lost and left", async t => {
+  const down = (outcome: object) =>
     compose(t, "compose down", [], {
-      "GET /swarmd/v1/stacks/shop/data": {
-        ...NO_DATA,
-        volumes: [{ name: "shop_db", state: "ended", last: {}, failure: "", ...volume }],
-      },
-      "POST /swarmd/v1/stacks/shop/backups": [],
-      ...Object.fromEntries(
-        ["networks", "secrets", "configs", "swarmd/v1/volumes"].map(path => [`GET /${path}`, []]),
-      ),
+      "POST /swarmd/v1/stacks/shop/down": { ...NO_DOWN, ...outcome },
     });
-  t.match(await down({ copy: { atMs: 1 } }), { out: /shop is backed up/, error: null });
-  const failed = await down({ failure: "no room" });
-  t.match([String(failed.err), failed.error], [/without a backup .* no room/, null]);
-  const { seen } = await down({ last: null });
-  t.notOk(
-    seen.some(({ url }) => url.endsWith("/backups")),
-    "the cluster has no bucket",
-  );
+  t.match(await down({ backedUpAtMs: 1, changes: ["Removing"], losses: ["Lost"] }), {
+    out: /^shop is backed up, as it was at .*\nRemoving\nLost\n$/,
+    error: null,
+  });
+  t.match(await down({ warnings: ["no room"] }), { err: /warning: no room/, error: null });
+  t.match((await down({ failures: ["in use"] })).error?.message, /^in use$/);
+});
+
+t.test("a dry run shows the plan, and changes nothing", async t => {
+  const volume = { name: "shop_db", service: "shop_db", nodeId: "n1", hostname: "m1" };
+  for (const [line, plan] of [
+    ["stop", /Stopping web\nStopping db\n$/],
+    ["start worker", /Starting worker\n$/],
+    ["restart db", /Restarting db\n$/],
+    ["scale web=1", /Scaling web from 2 to 1\n$/],
+    ["down -v", /Removing service shop_web\n.*Removing volume m1\/shop_db\n$/s],
+  ] as const) {
+    const specs = [DB, WEB, stopped(spec("worker"))];
+    const words = `compose ${line} --dry-run`;
+    const { out, error, seen } = await compose(t, words, specs, {
+      "GET /swarmd/v1/volumes": [volume],
+    });
+    t.match(out, plan, line);
+    const writes = seen.filter(({ method, url }) => method !== "GET" && !url.includes("plan=true"));
+    t.strictSame([writes, error], [[], null], line);
+  }
 });
 
 t.test("volume restore --yes makes no choice", async t => {

@@ -3,14 +3,22 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { ApiError } from "../../../cli/client.ts";
-import { anonymousVolume } from "../../../cli/compose/core/names.ts";
 import { addCommands } from "../../../cli/program.ts";
 import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
-import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { anonymousVolume } from "../../../src/model/service/anonymous-volumes.ts";
 import { databaseDirectories } from "../../../src/model/service/database-servers.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { isStopped, stopped } from "../../../src/model/service/stopping.ts";
-import { aReport, EMPTY_SHOP, NO_CHANGES, NO_STACK, reporting } from "../../support/cli-answers.ts";
+import {
+  aReport,
+  EMPTY_SHOP,
+  NO_CHANGES,
+  NO_DOWN,
+  NO_STACK,
+  reporting,
+} from "../../support/cli-answers.ts";
+import { operating } from "../../support/cli-operations.ts";
 import { fakeDaemon, inTurn, runProgram, type Seen } from "../../support/cli-rig.ts";
 import { projectSpec } from "../../support/project-cluster.ts";
 
@@ -56,8 +64,10 @@ async function compose(
     nodeId: "n1",
     hostname: "m1",
   }));
+  const operations = operating(specs);
   const { socket, seen } = await fakeDaemon(t, {
     ...EMPTY_SHOP,
+    ...operations.answers,
     ...reporting(SPECS.map(({ Name = "" }) => aReport(Name))),
     "GET /swarmd/v1/stacks/shop": { ...NO_STACK, services: ready, specs, outdatedTasks },
     "GET /services": services,
@@ -68,7 +78,6 @@ async function compose(
       ...volumes.map(({ name }) => [`DELETE /swarmd/v1/volumes/n1/${name}`, {}]),
       ...services.flatMap(one => [
         [`GET /services/${one.ID}`, one],
-        [`DELETE /services/${one.ID}`, {}],
         [`POST /services/${one.ID}/update`, {}],
       ]),
     ]),
@@ -79,14 +88,12 @@ async function compose(
   const ran = await runProgram(socket, words, addCommands);
   const named = (pattern: RegExp): string =>
     seen.flatMap(({ method, url }) => pattern.exec(`${method} ${url}`)?.[1] ?? []).join(" ");
-  const down = seen.find(({ url }) => url.includes("/down"))?.body;
-  const takenDown = JSON.stringify(down)
-    ?.match(/(?<=shop_)\w+/g)
-    ?.join(" ");
+  const operated = operations.changed.map(({ Name }) => Name.slice("shop_".length)).join(" ");
   return {
     ...ran,
     seen,
-    changed: takenDown ?? named(/^(?:POST|DELETE) \/services\/shop_(\w+)/),
+    specs: operations.changed,
+    changed: operated || named(/^POST \/services\/shop_(\w+)/),
     deleted: named(/^DELETE .*\/n1\/shop_(\w+)/),
     sent: seen
       .filter(({ url }) => /deploy(?!.*plan=)/.test(url))
@@ -102,16 +109,16 @@ t.test("commands select services and volumes by files and profiles", async t => 
     ["restart db", "db web"],
     ["restart --no-deps db", "db"],
     ["up -d --force-recreate", "db seed web"],
-    ["down", "db seed web"],
+    ["down", "web seed db"],
     ["down later", ""],
     ["restart later", ""],
-    ["down --remove-orphans", "db orphan seed web"],
+    ["down --remove-orphans", "web seed orphan db"],
     ["down -v", "web seed db", "db"],
     ["down -v web", "web"],
     ["down -v dump", "dump", "dump"],
     ["down -v db", "db", "db"],
     ["--profile tools down -v", "web seed dump db", "db dump"],
-    ["-p shop down", "db dump orphan seed web"],
+    ["-p shop down", "web seed orphan dump db"],
   ] as const) {
     const { changed, deleted, error } = await compose(t, line);
     t.strictSame([changed, deleted, error], [services, volumes, null], line);
@@ -120,28 +127,27 @@ t.test("commands select services and volumes by files and profiles", async t => 
   t.match((await compose(t, "start later")).error?.message, /later is not deployed/);
 });
 
-t.test("-t comes before the first change, and only for the services that change", async t => {
+t.test("-t is part of an operation, and precedes a deployment", async t => {
   const step = { name: "shop_web", before: SPECS[4], after: SPECS[4] };
   const answers = {
     "POST /swarmd/v1/stacks/shop/grace": {},
     [DEPLOY]: { ...NO_CHANGES, steps: [step] },
   };
-  for (const [line, expected] of [
-    ["stop -t 60", "60 db web"],
-    ["stop --timeout 7 web", "7 web"],
-    ["stop --timeout 7s web", ""],
-    ["restart -t 0 web", "0 web"],
-    ["down -t 1 web", "1 web"],
-    ["-p shop down -t 1", "1 db dump orphan seed web"],
-    ["up -d --timeout 2", "2 web"],
+  const Services = ["shop_web"];
+  for (const [line, path, body] of [
+    ["-p shop stop -t 60", "stop", { Grace: 60 }],
+    ["stop --timeout 7 web", "stop", { Services, Grace: 7 }],
+    ["stop --timeout 7s web", "stop", { Services }],
+    ["-p shop restart -t 0 web", "restart", { Services, Grace: 0 }],
+    ["down -t 1 web", "down", { Services, Grace: 1 }],
+    ["up -d --timeout 2", "grace?seconds=2", { Services }],
   ] as const) {
     const { seen, error } = await compose(t, line, { answers });
-    const first = seen.find(({ url }) => /grace|update|down|deploy(?!.*plan=)/.test(url));
-    const [path = "", query] = first?.url.split("?") ?? [];
-    const seconds = new URLSearchParams(query).get("seconds") ?? "0";
-    const names = JSON.stringify(first?.body).match(/(?<=shop_)\w+/g) ?? [];
-    const given = path.endsWith("grace") ? [seconds, ...names].join(" ") : "";
-    t.strictSame([given, error], [expected, null], line);
+    const first = seen.find(({ url }) =>
+      /shop\/(grace|stop|restart|down|deploy(?!.*plan=))/.test(url),
+    );
+    t.match(first?.url, `/shop/${path}`, line);
+    t.strictSame([first?.body, error], [body, null], line);
   }
 });
 
@@ -181,9 +187,12 @@ t.test("--no-recreate deploys only new services, and starts the others", async t
     changed: /^$/,
     error: null,
   });
+  const running = { ServiceID: "shop_db", DesiredState: "running", Status: { State: "running" } };
   const exited = { ServiceID: "shop_web", DesiredState: "shutdown", Status: { State: "complete" } };
-  const answers = { "GET /tasks": [exited] };
-  t.equal((await compose(t, "up -d --no-recreate", { answers })).changed, "web");
+  const { seen } = await compose(t, "up -d --no-recreate", {
+    answers: { "GET /tasks": [running, exited] },
+  });
+  t.strictSame(seen.find(({ url }) => url.includes("/start"))?.body, { Services: ["shop_web"] });
   t.match((await compose(t, "up --no-recreate --force-recreate")).error?.message, /cannot be used/);
 });
 
@@ -253,8 +262,8 @@ t.test("down keeps the releases and secrets, unless the data or the images go", 
   for (const [line, expected] of [
     ["-p shop down", "down {}"],
     ["down web", 'down {"Services":["shop_web"]}'],
-    ["-p shop down -v", "key, releases"],
-    ["-p shop down --rmi all", "key, releases"],
+    ["-p shop down -v", 'down {"Forget":true,"NoBackup":true}, key, releases'],
+    ["-p shop down --rmi all", 'down {"Forget":true}, key, releases'],
   ] as const) {
     const { seen } = await compose(t, line, { answers });
     const asked = seen.flatMap(({ url, body }) => {
@@ -266,7 +275,7 @@ t.test("down keeps the releases and secrets, unless the data or the images go", 
 });
 
 t.test("a rollback waits for an image that is on its way", async t => {
-  const outcome = { release: 3, returnsTo: 1, changes: ["web: image"], warnings: [] };
+  const outcome = { release: 3, returnsTo: 1, changes: ["web: image"], losses: [], warnings: [] };
   let refusals = 3;
   const rollback = ({ url }: Seen) =>
     url.includes("plan=true") || refusals-- === 0
@@ -388,7 +397,10 @@ secrets: { key: { file: key } }`,
   t.equal((await signal("HUP", "ann")).error, null);
   t.equal((await signal("USR1", "bob")).error, null);
   for (const line of ["start", "scale web=2", "exec -T web true"]) {
-    const answers = { "GET /secrets/shop_key": { ID } };
+    const answers = {
+      "GET /secrets/shop_key": { ID },
+      "POST /swarmd/v1/stacks/shop/scale": NO_DOWN,
+    };
     t.equal((await compose(t, line, { specs, answers, files })).err, "", line);
     const edited = { specs, answers, files: { ...files, users: "bob" } };
     t.match((await compose(t, line, edited)).err, /your project in \/users\n/, line);
@@ -445,11 +457,10 @@ t.test("up names the jobs that it does not run again", async t => {
 
 t.test("scale gives each replica its own anonymous volumes", async t => {
   const inSlot = (slot: string): string => anonymousVolume("shop", "web", "/data", slot);
-  const { seen } = await compose(t, "scale web=2", {
+  const { specs } = await compose(t, "scale web=2", {
     specs: [projectSpec("web", { volume: inSlot("1") })],
   });
-  const spec = seen.find(({ url }) => url.includes("/update"))?.body as NamedSpec;
-  t.equal(readService(spec).mounts[0]?.Source, inSlot("{{.Task.Slot}}"));
+  t.equal(readService(specs[0]).mounts[0]?.Source, inSlot("{{.Task.Slot}}"));
 });
 
 t.test("run deploys a dependency only if its containers change", async t => {
@@ -494,11 +505,9 @@ t.test("a container of 0.6 is replaced only after a copy of its anonymous volume
       Mounts: [{ Name: "a".repeat(64), Source: "/old", Destination: "/data" }],
     },
   };
-  for (const line of ["restart", "stop", "up -d"]) {
-    const { error, changed, sent } = await compose(t, line, { files: NEVER, specs, answers });
-    t.match(error?.message, /db has \/data in the anonymous volume/, line);
-    t.strictSame([changed, sent], ["", []]);
-  }
+  const refused = await compose(t, "up -d", { files: NEVER, specs, answers });
+  t.match(refused.error?.message, /db has \/data in the anonymous volume/);
+  t.strictSame([refused.changed, refused.sent], ["", []]);
   const steps: string[] = [];
   let id = "";
   const directories = [{ volume: "new", host: "m1", path: "/old", service: "shop_db" }];
@@ -506,7 +515,7 @@ t.test("a container of 0.6 is replaced only after a copy of its anonymous volume
     ...answers,
     [DEPLOY]: { ...NO_CHANGES, directories, volumes: { new: "" } },
     "GET /tasks": () => (steps.includes("stop") ? [] : [task]),
-    "POST /services/shop_db/update": () => steps.push("stop"),
+    "POST /swarmd/v1/stacks/shop/stop": () => steps.push("stop") && NO_DOWN,
     "GET /swarmd/v1/moves": () => [{ id, phase: "done" }],
     "POST /swarmd/v1/volumes/m1/new/directory": ({
       body,

@@ -3,9 +3,10 @@ import { appendFile, chmod, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
-import { isVolumeOfFile, uniqueName } from "../../../cli/compose/core/names.ts";
+import { isVolumeOfFile } from "../../../cli/compose/core/names.ts";
 import { archiveOf } from "../../../cli/volume/directory-archive.ts";
 import { archiveOfFile } from "../../../cli/volume/file-archive.ts";
+import { uniqueName } from "../../../src/model/text/made-up-names.ts";
 
 const FILES = { PG_VERSION: "17\n", base: { table: "x".repeat(300_000) } };
 const END_MARK = Buffer.alloc(1024);

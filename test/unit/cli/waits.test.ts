@@ -12,7 +12,14 @@ import { SshConnection } from "../../../cli/ssh/connection.ts";
 import { toHttpError } from "../../../src/api/errors.ts";
 import { noLeader } from "../../../src/control/core/errors.ts";
 import type { ServiceCondition } from "../../../src/model/answers/service-report.ts";
-import { aReport, EMPTY_SHOP, NO_CHANGES, NO_STACK, reporting } from "../../support/cli-answers.ts";
+import {
+  aReport,
+  EMPTY_SHOP,
+  NO_CHANGES,
+  NO_DOWN,
+  NO_STACK,
+  reporting,
+} from "../../support/cli-answers.ts";
 import { ALL_IMAGES, fakeDaemon, type Ran, runProgram } from "../../support/cli-rig.ts";
 
 /** Each command that waits meets Ctrl-C, the death of the leader, slow work and its timeout. */
@@ -67,6 +74,7 @@ const deploys = (release: number): object => ({
     release,
     returnsTo: 1,
     changes: release ? ["web"] : [],
+    losses: [],
     warnings: [],
   },
 });
@@ -125,6 +133,7 @@ const ALWAYS = {
   [`POST ${OWN}/volumes/w1/db/move`]: [OFFER],
   [`POST ${OWN}/volumes/w1/db/use`]: MOVE,
   [`PUT ${OWN}/volumes/w1/db/archive`]: MOVE,
+  [`POST ${OWN}/stacks/shop/down`]: { ...NO_DOWN, changes: ["Removing web"], removed: ["web"] },
   ...deploys(3),
 };
 
@@ -183,7 +192,14 @@ const COMMANDS: readonly (readonly [line: string, work: Work])[] = [
   ["compose -f FILE up --timeout", SAME_RELEASE],
   ["compose -f FILE up -d --wait --wait-timeout", RELEASE],
   ["compose -f FILE down --timeout", REMOVAL],
-  ["compose -f FILE down --timeout", [JOB[0], { ...JOB[1], ...tasks("shutdown") }, JOB[2]]],
+  [
+    "compose -f FILE down --timeout",
+    [
+      { ...JOB[0], [`POST ${OWN}/stacks/shop/down`]: new ApiError(400, "a job", "job-running") },
+      { ...JOB[1], ...tasks("shutdown"), [`POST ${OWN}/stacks/shop/down`]: NO_DOWN },
+      JOB[2],
+    ],
+  ],
   ["node drain --wait w1 --timeout", [tasks("running"), ELSEWHERE, /Draining continues/]],
   ["node drain --move-data w1 --timeout", MOVING],
   ["host rm --move-data w1 --timeout", [{ ...LEAVING[0], ...MOVING[0] }, MOVING[1], MOVING[2]]],

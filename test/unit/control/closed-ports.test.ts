@@ -65,7 +65,7 @@ class Shop extends ProjectCluster {
   }
 
   async down(): Promise<void> {
-    await this.call("stack.down", { name: "shop", services: null });
+    await this.call("stack.down", { name: "shop", request: {} });
     this.pass(20);
   }
 
@@ -234,7 +234,7 @@ t.test("a compose service on internal networks publishes no new port", async t =
   t.strictSame([shop.reach, shop.problems], [["*"], []], "one usual network is enough");
 
   await shop.down();
-  await shop.call("network.remove", { ref: "shop_front" });
+  await shop.addNetwork({ Name: "shop_back", Internal: true, Labels: OWNED });
   await shop.addNetwork({ Name: "shop_front", Internal: true, Labels: OWNED });
   await shop.pass(2).deploy(app([WEB], {}, { networks: ["shop_back", "shop_front"] }));
   t.strictSame(shop.reach, [], "a network has become internal while the project was down");

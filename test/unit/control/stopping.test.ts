@@ -186,7 +186,7 @@ t.test("an up after down is watched only if it changes something", async t => {
     ["2", "monitoring"],
   ] as const) {
     const cluster = await deployed("1");
-    await cluster.call("stack.down", { name: "shop", services: null });
+    await cluster.call("stack.down", { name: "shop", request: {} });
     await cluster.pass().up(shop(version));
     const { view } = cluster.pass(4).store;
     t.match(reportOf(view, serviceOf(cluster, "db"), cluster.clock.nowMs()), { condition });

@@ -38,6 +38,7 @@ import { findService, visibleServices } from "../../core/lookup.ts";
 import { refuseLarge, rehearse, rehearsedSpec } from "../../core/planning/rehearsal.ts";
 import { closingNotes, withClosedPorts } from "../../core/services/closed-ports.ts";
 import { checkCompanions } from "../../core/services/companions.ts";
+import { checkComposeRollback, underComposeRules } from "../../core/services/compose-rules.ts";
 import {
   checkNetworksKept,
   createServiceChanges,
@@ -169,11 +170,13 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const before = await ctx.exclusive([...locksOf(given), ...locksOf(previous ?? {})], async () => {
     const service = findService(ctx.view, args.ref);
     const auth = args.registryAuth || inheritedAuth(service, args.registryAuthFrom);
-    const spec = withRegistryAuth(given, auth);
+    const spec = underComposeRules(ctx.view, service.spec, withRegistryAuth(given, auth));
     checkUpdate(ctx.view, service, spec);
-    const update = rollsBack ? rollbackOf(service, ctx.nowMs) : { spec, updateStatus: null };
+    const asked = rollsBack ? rollbackOf(service, ctx.nowMs) : { spec, updateStatus: null };
+    const update = { ...asked, spec: underComposeRules(ctx.view, service.spec, asked.spec) };
     if (service.version !== args.version) throw outOfSequence();
     if (rollsBack) {
+      checkComposeRollback(ctx.view, service);
       if (args.mustChange === true && sameService(service.spec, update.spec)) {
         refusePlainly(
           `a rollback would not change ${service.spec.Name}, because its last update changed nothing. ` +
@@ -233,8 +236,9 @@ async function checkAndRehearse(
   args: PlanServiceArgs,
 ): Promise<ServicePlan> {
   const { view } = ctx;
-  const spec = withClosedPorts(view, readSpec(view, args, args.ref || null));
+  const given = withClosedPorts(view, readSpec(view, args, args.ref || null));
   const service = args.ref === "" ? null : findService(view, args.ref);
+  const spec = service === null ? given : underComposeRules(view, service.spec, given);
   if (service === null) checkConflicts(view, { id: args.id, spec });
   else checkUpdate(view, service, spec);
   refuseLarge(spec);

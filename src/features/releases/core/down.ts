@@ -139,7 +139,7 @@ function downOf(view: StateView, stack: string): Down | undefined {
   return lastDownOf(releasesOf(view, stack))?.down;
 }
 
-function networksOf(view: StateView, stack: string): readonly Network[] {
+export function networksOf(view: StateView, stack: string): readonly Network[] {
   return [...view.table("networks").all()].filter(({ spec }) => stackOf(spec.Labels) === stack);
 }
 

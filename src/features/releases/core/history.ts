@@ -225,10 +225,12 @@ export function appendRelease(
   const source = earlier.find(({ number }) => number === added.returnsTo) ?? currentOf(earlier);
   const files = added.origin === "stack deploy" ? undefined : source?.files;
   const openNetworks = currentOf(earlier)?.openNetworks;
+  const restartsWith = source?.restartsWith;
   const release: NewRelease = {
     ...(containerNames && { containerNames }),
     ...(files && { files }),
     ...(openNetworks && { openNetworks }),
+    ...(restartsWith && { restartsWith }),
     ...added,
     ...savedData,
     ...(began && { began }),
@@ -269,7 +271,7 @@ export function appendRelease(
 export function amendFiles(
   view: StateView,
   stack: string,
-  fields: Pick<Release, "files" | "openNetworks">,
+  fields: Pick<Release, "files" | "openNetworks" | "restartsWith">,
 ): readonly Change[] {
   const current = currentOf(releasesOf(view, stack));
   if (current === undefined || deepEqual({ ...current, ...fields }, current)) return [];

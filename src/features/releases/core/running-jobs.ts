@@ -18,6 +18,11 @@ export function runningJobs(view: StateView, stack: string): readonly string[] {
     .map(({ spec }) => spec.Name);
 }
 
+/** What a plan says of the jobs for which its operation would wait. */
+export function jobWarnings(view: StateView, stack: string): readonly string[] {
+  return runningJobs(view, stack).map(job => `job ${job} is still running, and must end first`);
+}
+
 /** Whether the task waits for a node, or for the end of its restart delay. */
 function isAboutToStart({ desiredState, status }: Task): boolean {
   if (desiredState === "ready") return true;
@@ -40,7 +45,7 @@ export function guardedAgainstJobs(
     const guards = servicesOfStack(view, stack)
       .filter(({ spec }) => declaredRole(spec) === "step")
       .flatMap(({ id }) => view.tasksOfService(id).filter(isAboutToStart))
-      .slice(0, MAX_CHANGES_PER_TRANSACTION - changes.length)
+      .slice(0, Math.max(0, MAX_CHANGES_PER_TRANSACTION - changes.length))
       .map(task => patchOf("tasks", task, {}));
     return [...guards, ...changes];
   }

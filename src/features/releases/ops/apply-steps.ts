@@ -25,7 +25,7 @@ import { isUpdate, type Step, stepChanges } from "../core/steps.ts";
  */
 
 /** The most steps that fit into a transaction: each needs two changes, and the history a few more. */
-const STEPS_MAX = MAX_CHANGES_PER_TRANSACTION / 2 - 10;
+export const STEPS_MAX = MAX_CHANGES_PER_TRANSACTION / 2 - 10;
 
 /**
  * The changes that apply all steps in one transaction. Each service is checked against the cluster as

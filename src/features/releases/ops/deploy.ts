@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../base/errors.ts";
 import type { IdSource } from "../../../base/ids.ts";
 import { checkOperation } from "../../../control/access/rules.ts";
-import { againIfStale, type OperationContext } from "../../../control/context.ts";
+import { againIfStale, type OperationContext, submitInParts } from "../../../control/context.ts";
 import { resolveNetworks } from "../../../control/core/conflicts/references.ts";
 import { refusePlainly } from "../../../control/core/errors.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
@@ -33,15 +33,16 @@ import { imagesOf } from "../../../model/service/images.ts";
 import { restarted } from "../../../model/service/kept-containers.ts";
 import { EXPOSE_LABEL } from "../../../model/service/options/exposed-ports.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { roleOf } from "../../../model/service/role.ts";
 import { withFullNamesOf } from "../../../model/service/short-names.ts";
 import { usersWarnings } from "../../../model/service/site-users.ts";
 import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
 import { isStopped, sameVersion } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
-import type { Provenance } from "../../../model/state/release-rows.ts";
-import { releasesOf } from "../../../model/state/releases.ts";
+import type { Provenance, Release } from "../../../model/state/release-rows.ts";
+import { currentOf, releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
-import { stackOf } from "../../../model/state/stack-names.ts";
+import { stackOf, unscoped } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { normalizeServiceSpec } from "../../../model/validation/service.ts";
 import { bucketOf } from "../../../model/volumes/backups.ts";
@@ -52,6 +53,7 @@ import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { concerning } from "../core/concerning.ts";
 import { changesSinceDown } from "../core/down.ts";
 import { amendFiles, appendRelease } from "../core/history.ts";
+import { idleShare, idleStarts } from "../core/idle-replicas.ts";
 import { openNetworksOf } from "../core/open-networks.ts";
 import { releaseProgressOf } from "../core/progress.ts";
 import { guardedAgainstJobs } from "../core/running-jobs.ts";
@@ -197,7 +199,8 @@ export async function deployProject(
     const { notes, ...backup } = backupPlan(ctx.view, stack, steps);
     const warnings = [...facts.warnings, ...notes];
     const left = await leftoversOf(ctx, old, found);
-    return { ...facts, ...plan, ...left, warnings, harms, steps: shown, ...backup };
+    const finished = present.flatMap(one => (isFinishedScript(ctx, one) ? one.spec.Name : []));
+    return { ...facts, ...plan, ...left, warnings, harms, steps: shown, finished, ...backup };
   }
   const guardJobs = ({ changes }: StackOutcome, writes: readonly Change[]): readonly Change[] =>
     changes.length > 0 && !isRun && args.interruptsJobs !== true
@@ -215,6 +218,8 @@ export async function deployProject(
     const { writes, outcome } = await planRelease(ctx, deployment);
     const changes = guardJobs(outcome, writes);
     if (writes.length > 0) await ctx.submit(changes);
+    for (const service of partlyIdle(deployment))
+      await submitInParts(ctx, idleStarts(ctx, service, ids));
     return outcome;
   };
   const specs = Services.map(spec => withNewestObjects(ctx.view, resolveNetworks(ctx.view, spec)));
@@ -266,17 +271,21 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   const ofFiles = {
     ...(compose.length > 0 && { files: { compose, env, directory: Directory } }),
     ...(!isRun && { openNetworks: openNetworksOf(live.view, stack, deployment.request) }),
+    ...restartsToRecord(deployment),
   };
   const renames = [
     ...amendContainerNames(ctx.view, stack, names),
     ...amendFiles(ctx.view, stack, ofFiles),
   ];
+  const starts = partlyIdle(deployment)
+    .filter(({ id }) => steps.every(({ before }) => before?.id !== id))
+    .map(({ spec }) => `${unscoped(stack, spec.Name)}: start`);
+  const changes = [...changeLines(stack, steps), ...starts].sort();
   if (steps.length === 0 && !wasRolledBack)
-    return { outcome: { release: 0, changes: [] }, steps, writes: renames };
+    return { outcome: { release: 0, changes }, steps, writes: renames };
   const writes = await checkedChanges(ctx, steps, { ids });
-  const changes = changeLines(stack, steps);
   // A `compose run`, or the mere start of stopped services, makes no release.
-  if (isRun || (!wasRolledBack && steps.every(isStart))) {
+  if (isRun || (!wasRolledBack && steps.every(step => isStart(live, step)))) {
     const runs = recordRuns(ctx, stack, steps, backup);
     return { outcome: { release: 0, changes }, steps, writes: [...writes, ...runs, ...renames] };
   }
@@ -310,10 +319,36 @@ function lastRecorded(
   )?.[field];
 }
 
-/** Whether the step only starts a stopped service, which needs no new release. */
-function isStart({ before, after }: Step): boolean {
-  if (before === undefined || after === undefined) return false;
-  return isStopped(before.spec) && sameVersion(before.spec, after);
+/** The dependencies with `restart: true`. Services that the request leaves out keep theirs. */
+function restartsToRecord({ live, stack, request }: Deployment): Pick<Release, "restartsWith"> {
+  const earlier = currentOf(releasesOf(live.view, stack))?.restartsWith;
+  if (request.OnlyCreates || (earlier ?? request.RestartsWith) === undefined) return {};
+  const kept = Object.entries(earlier ?? {}).filter(([name]) =>
+    request.Services.every(({ Name }) => Name !== name),
+  );
+  return { restartsWith: { ...Object.fromEntries(kept), ...request.RestartsWith } };
+}
+
+/** Whether the step only starts a service that is stopped or idle, which needs no new release. */
+function isStart(live: OperationContext, { before, after }: Step): boolean {
+  if (before === undefined || after === undefined || !sameVersion(before.spec, after)) return false;
+  if (isStopped(before.spec)) return true;
+  return idleShare(live, before) === "all" && !needsRestart(live, before);
+}
+
+/**
+ * Whether the service has done its work like a job, although it is not declared as one. A deployment must be
+ * safe to repeat, so it does not run an import again. Its plan names the service instead.
+ */
+function isFinishedScript(live: OperationContext, service: Service): boolean {
+  return idleShare(live, service) === "all" && roleOf(live.view, service) === "step";
+}
+
+/** The services of the request of which some replicas run, and others have ended for good. */
+function partlyIdle({ live, request }: Deployment): readonly Service[] {
+  return (request.OnlyCreates ? [] : request.Services)
+    .flatMap(({ Name }) => live.view.serviceByName(Name) ?? [])
+    .filter(service => idleShare(live, service) === "some");
 }
 
 /** A step as users see it: without credentials, and with network names instead of ids, as in a file. */
@@ -398,7 +433,12 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const after = withRegistryAuth(read(allowed, ref), allowed.registryAuth || authOf(before.spec));
   if (readService(after).isCompose && sameTasks(before.spec, after)) {
     if (request.Recreate?.includes(name)) return { before, after: recreated(after) };
-    if (needsRestart(live, before) || hasRestartingDependency(view, name, deployment))
+    const isIdle = !request.OnlyCreates && idleShare(live, before) === "all";
+    if (
+      (isIdle && !isFinishedScript(live, before)) ||
+      needsRestart(live, before) ||
+      hasRestartingDependency(view, name, deployment)
+    )
       return { before, after: restarted(after) };
   }
   // STORED(0.3): services of that release lack the label, and get it only with another change.

@@ -21,6 +21,7 @@ import { unseenText } from "../../backups/core/undone-jobs.ts";
 import { concerning } from "../core/concerning.ts";
 import { missingNetworks } from "../core/down.ts";
 import { appendRelease, outsideChanges } from "../core/history.ts";
+import { lossesOf } from "../core/losses.ts";
 import { guardedAgainstJobs } from "../core/running-jobs.ts";
 import { changeLines, type Step, specsToRestore, stepsBackTo } from "../core/steps.ts";
 import { idsFrom } from "../derived-ids.ts";
@@ -184,13 +185,14 @@ export async function rollBackStack(
   const planCtx = needsNetworks ? await dryRunContext(ctx) : ctx;
   await restoreNetworks(planCtx, target, ids);
   const plan = await planRollback(planCtx, target, ids);
-  if (isPlan) return { release: 0, returnsTo, changes: changeLines(stack, plan.steps), warnings };
+  const facts = { returnsTo, warnings, losses: lossesOf(view, stack, plan.steps) };
+  if (isPlan) return { ...facts, release: 0, changes: changeLines(stack, plan.steps) };
   // The leader writes the ids of recreated networks into the releases, so `target` gets outdated.
   const presentTarget = (): Release => targetOf(ctx, { ...args, to: returnsTo });
   const attempt = async (): Promise<RollbackOutcome> => {
     const { steps, writes } = await planRollback(ctx, presentTarget(), ids);
     const changes = changeLines(stack, steps);
-    if (steps.length === 0) return { release: 0, returnsTo, changes, warnings };
+    if (steps.length === 0) return { ...facts, release: 0, changes };
     const changed = steps.flatMap(({ after }) => after ?? []);
     const kept = servicesOfStack(view, stack).filter(service =>
       steps.every(step => step.before !== service),
@@ -207,7 +209,7 @@ export async function rollBackStack(
     });
     const all = [...writes, ...history.changes];
     await ctx.submit(args.interruptsJobs === true ? all : guardedAgainstJobs(view, stack, all));
-    return { release: history.number, returnsTo, changes, warnings };
+    return { ...facts, release: history.number, changes };
   };
   await requireImages(ctx, needsOfRollback(view, returning, ctx.nowMs), "continue");
   await restoreNetworks(ctx, target, ids);

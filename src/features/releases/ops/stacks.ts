@@ -5,6 +5,7 @@ import { againIfStale, type OperationContext } from "../../../control/context.ts
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import { operation } from "../../../control/operation.ts";
 import type { ProjectData } from "../../../model/answers/project-data.ts";
+import type { ProjectPlan } from "../../../model/answers/project-plan.ts";
 import type {
   ReleaseView,
   StackHistory,
@@ -34,6 +35,7 @@ import { deployProject } from "./deploy.ts";
 import { directoryEditsOfStack } from "./directory-edits.ts";
 import { forgetReleases, recordPull, takeDown } from "./down.ts";
 import { giveGrace } from "./grace.ts";
+import { operateProject } from "./lifecycle.ts";
 import { lostImages } from "./lost-images.ts";
 import { pathVolumesOf } from "./path-volumes.ts";
 import { provenanceFields } from "./provenance.ts";
@@ -179,6 +181,10 @@ function shownStatus(asked: Asked, status: StackStatus): StackStatus {
   };
 }
 
+function shownPlan<Plan extends ProjectPlan>(asked: Asked, plan: Plan): Plan {
+  return { ...plan, warnings: plan.warnings.map(line => shownText(asked, line)) };
+}
+
 /** Records the current specs as a release. This is for `stack deploy`, which changes services one by one. */
 function recordRelease(
   ctx: OperationContext,
@@ -283,11 +289,26 @@ export const STACK_OPERATIONS = {
     access: { role: "operate", on: ofStack },
     run: rollBackStack,
   }),
-  /** Each service also needs the rights of its own removal. */
+  "stack.operate": operation({
+    kind: "write",
+    repeatable: false,
+    timeoutMs: DEPLOY_TIMEOUT_MS,
+    access: { role: "operate", on: ofStack, show: shownPlan },
+    run: operateProject,
+  }),
+  /** Each service and network also needs the rights of its own removal. */
   "stack.down": operation({
     kind: "write",
     repeatable: false,
-    access: { role: "deploy", on: ofStack },
+    timeoutMs: DEPLOY_TIMEOUT_MS,
+    access: {
+      role: "deploy",
+      on: ofStack,
+      show: (asked, outcome) => ({
+        ...shownPlan(asked, outcome),
+        failures: outcome.failures.map(line => shownText(asked, line)),
+      }),
+    },
     run: takeDown,
   }),
   "stack.grace": operation({

@@ -49,4 +49,3 @@ export const resetVolumes = async (): Promise<readonly string[]> => [];
 
 /** No simulated image has a VOLUME, and the simulated API cannot inspect containers. */
 export const unkeptVolumes = async (): Promise<readonly string[]> => [];
-export const refuseUnkeptVolumes = async (): Promise<void> => undefined;

@@ -44,7 +44,7 @@ const STAND_INS: Readonly<Record<string, StandIn>> = {
   "cli/docker-contexts.ts": { by: "ssh", names: "sshContextsOf" },
   "cli/compose/last-up.ts": { by: "client", names: "failedUp, noteUp" },
   "cli/compose/reset.ts": { by: "client", names: "noteReset, resetVolumes" },
-  "cli/compose/unkept-volumes.ts": { by: "client", names: "refuseUnkeptVolumes, unkeptVolumes" },
+  "cli/compose/unkept-volumes.ts": { by: "client", names: "unkeptVolumes" },
   "cli/compose-file/read-bytes.ts": { by: "client", names: "readBytes" },
   "cli/stack/requests/registry-auth.ts": { by: "client", names: "registryAuth" },
   "cli/compose/prepare-sources.ts": { by: "client", names: "prepareSources" },

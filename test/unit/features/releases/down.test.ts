@@ -36,9 +36,8 @@ class Shop extends ProjectCluster {
   }
 
   async down(...names: string[]): Promise<void> {
-    const services = names.length === 0 ? null : names.map(name => `shop_${name}`);
-    await this.call("stack.down", { name: "shop", services });
-    for (const ref of services ? [] : this.networks()) await this.call("network.remove", { ref });
+    const request = names.length === 0 ? {} : { Services: names.map(name => `shop_${name}`) };
+    await this.call("stack.down", { name: "shop", request });
     this.pass(10);
   }
 

@@ -69,7 +69,7 @@ t.test("the data counts after down, and for a service with a new name", async t 
   const shop = await shopWith({ db: DB });
   t.strictSame(await shop.harms({ pg: RENAMED }, { Remove: ["shop_db"] }), ["left-data"]);
   t.strictSame(await shop.harms({ pg: RENAMED }), [], "a second database");
-  await shop.call("stack.down", { name: "shop", services: null, user: "" });
+  await shop.call("stack.down", { name: "shop", request: {}, user: "" });
   shop.pass();
   t.strictSame(await shop.harms({ db: RENAMED }), ["left-data"]);
   t.strictSame(await shop.harms({ pg: RENAMED }, { Known: ["shop_pg"] }), ["left-data"]);
@@ -142,7 +142,7 @@ t.test("the record of the files follows the services", async t => {
   t.strictSame(await recorded(), ["a", "b"]);
   await shop.rollBack();
   t.strictSame(await recorded(), ["a"], "after a rollback");
-  await shop.call("stack.down", { name: "shop", services: null, user: "" });
+  await shop.call("stack.down", { name: "shop", request: {}, user: "" });
   t.strictSame(await recorded(), ["a"], "after down");
 });
 

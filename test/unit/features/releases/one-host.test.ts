@@ -47,7 +47,10 @@ t.test("only a deployment that works moves a service with a path of its host", a
       if (is === "up") ({ host } = await up(`db:${i}`, hosts[at]));
       else if (is === "bad") await up(`db${i}:bad`, hosts[at]);
       else if (is === "rollback") await cluster.rollBack(targets[at % targets.length]);
-      else await cluster.call("service.update", { ref, version, spec, ...rest });
+      else
+        await cluster
+          .call("service.update", { ref, version, spec, ...rest })
+          .catch((error: Error) => assert.match(error.message, /its last rollback has replaced/));
       cluster.pass();
       assert.equal(tiedHost(service().spec), host);
     }

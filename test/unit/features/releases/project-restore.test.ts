@@ -1,5 +1,6 @@
 import t from "tap";
 import { MS_PER_DAY } from "../../../../src/base/units.ts";
+import { servicesOfStack } from "../../../../src/control/core/lookup.ts";
 import { updateServiceChanges } from "../../../../src/control/core/services/service-rows.ts";
 import { newBackup } from "../../../../src/features/backups/core/bucket-view.ts";
 import { pinnedBackups } from "../../../../src/features/backups/core/projects.ts";
@@ -13,8 +14,14 @@ import { RESTORE_PLANNERS } from "../../../../src/features/releases/core/restore
 import { restoresOf } from "../../../../src/features/releases/core/restore-progress.ts";
 import { projectVolumes } from "../../../../src/features/releases/ops/backups.ts";
 import { mayDestroy } from "../../../../src/features/volumes/core/guard.ts";
+import type {
+  DownRequest,
+  LifecycleAction,
+  LifecycleRequest,
+} from "../../../../src/model/answers/project-plan.ts";
 import { readService } from "../../../../src/model/service/read-service.ts";
 import { started, stopped } from "../../../../src/model/service/stopping.ts";
+import type { Backup } from "../../../../src/model/state/bucket-rows.ts";
 import { BUCKET_ID } from "../../../../src/model/state/bucket-rows.ts";
 import type { Change } from "../../../../src/model/state/change.ts";
 import { currentNumber, releasesOf } from "../../../../src/model/state/releases.ts";
@@ -778,3 +785,50 @@ t.test(
     t.strictSame(cut(), ["shop_api"]);
   },
 );
+
+t.test("during a restore nothing starts, and only a start of all accepts mixed data", async t => {
+  const shop = await Shop.deployed();
+  const operate = (action: LifecycleAction, request: LifecycleRequest = {}) =>
+    shop.call("stack.operate", { name: "shop", id: shop.newId(), action, request });
+  await shop.release(2);
+  await shop.undo();
+  t.match(await refused(operate("start")), /is being restored/);
+  for (const move of shop.fill().parts) shop.report(move, { phase: "failed", isTorn: true });
+  shop.pass(30);
+  const accept = /failed half-way.* start api db web$/;
+  t.match(await refused(operate("start", { Services: ["shop_db"] })), accept);
+  t.match(await refused(operate("restart", { Services: ["shop_db"] })), accept);
+  t.match(await refused(operate("scale", { Replicas: { shop_api: 1 } })), accept);
+  t.match((await operate("start")).warnings, exactly([/may not fit each other/]));
+  t.equal(shop.pass(30).runs().length, 3);
+});
+
+t.test("down backs the project up first, and continues if that fails", async t => {
+  const down = async (end: Partial<Backup> | Error, request: DownRequest = {}) => {
+    const shop = await Shop.deployed();
+    const patch = (fields: Partial<Backup>): void => {
+      for (const id of VOLUMES) shop.store.put({ op: "patch", table: "backups", id, fields });
+    };
+    patch({ isProjectRequested: true });
+    let services = 0;
+    shop.duringWait = () => {
+      if (end instanceof Error) throw end;
+      services = servicesOfStack(shop.store.view, "shop").length;
+      patch(end);
+    };
+    const outcome = await shop.call("stack.down", { name: "shop", request }).catch(() => null);
+    return { ...outcome, services, left: servicesOfStack(shop.store.view, "shop").length };
+  };
+  const copy = { atMs: 7, moment: 7, release: 1, isTogether: true };
+  const ended = { isProjectRequested: false, copy };
+  t.match(await down(ended), { backedUpAtMs: 7, warnings: { length: 0 }, services: 4, left: 0 });
+  const failure = { message: "no room", atMs: 7, count: 1 };
+  t.match(await down({ ...ended, failure }), {
+    warnings: exactly([/without a backup.*no room/]),
+    left: 0,
+  });
+  t.match(await down({}), { warnings: exactly([/without a backup.*more than 30 s/]), left: 0 });
+  t.match(await down(new Error("the client has left")), { left: 4 });
+  t.match(await down(ended, { NoBackup: true }), { services: 0, left: 0 });
+  t.match(await down(ended, { Services: ["shop_api"] }), { services: 0, left: 3 });
+});

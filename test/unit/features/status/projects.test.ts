@@ -62,7 +62,7 @@ t.test("a project that is down keeps its releases and backups in the lists", asy
   );
   t.hasStrict(await summary(), { name: "shop", isDown: false, current: 1 });
   t.equal((await cluster.call("bucket.status", {})).unused, undefined);
-  await cluster.call("stack.down", { name: "shop", services: null });
+  await cluster.call("stack.down", { name: "shop", request: {} });
   cluster.pass();
   t.match(await summary(), {
     isDown: true,
