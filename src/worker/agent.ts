@@ -153,6 +153,9 @@ export class Agent implements AgentPort {
         for (const runner of this.#runnersOf(event)) runner.onContainer(event);
       },
       onListed: () => this.#startRunners(),
+      onDisconnected: () => {
+        for (const runner of runners.values()) runner.forgetStop();
+      },
       onLost: lost => this.#setEngineLost(lost),
       checkProcesses: isEngineAway => {
         for (const runner of runners.values()) void runner.checkProcess(isEngineAway);
@@ -492,7 +495,7 @@ export class Agent implements AgentPort {
   }
 
   #workOf(assigned: AssignedTask): TaskWork {
-    this.#checkAdoption(assigned.task);
+    this.#checkReuse(assigned.task);
     const { nodeId, clusterId, hostname } = this.#options;
     const seen = this.#description.latest;
     const main = this.#pairs.runningMainOf(assigned.task);
@@ -513,14 +516,14 @@ export class Agent implements AgentPort {
   }
 
   /**
-   * Throws `unavailable` if the task may not adopt its container yet. The leader must confirm the task
+   * Throws `unavailable` if the task may not start a used container yet. The leader must confirm the task
    * first: after a power cut, the stored tasks may be outdated, and the cluster may have replaced them.
    */
-  #checkAdoption({ id, adopts }: Task): void {
-    if (adopts === undefined) return;
+  #checkReuse({ id, adopts }: Task): void {
+    if (adopts === undefined && !this.#runners.get(id)?.record.status.isStoppedByHand) return;
     if (!this.#audit.isConfirmed)
       throw new SwarmError("unavailable", "the managers have not confirmed the task yet");
-    if (this.#shared.isOccupied(id, adopts.creatorId))
+    if (adopts !== undefined && this.#shared.isOccupied(id, adopts.creatorId))
       throw new SwarmError("unavailable", "the previous task still runs in the container");
   }
 

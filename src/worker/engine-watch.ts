@@ -31,6 +31,8 @@ export interface EngineWatchDeps {
   readonly onContainer: (event: ContainerEvent) => void;
   /** Called after each attempt to reach the Engine and list its containers, whether or not it succeeded. */
   readonly onListed: () => void;
+  /** The stream of events has ended, perhaps because the Engine has shut down. */
+  readonly onDisconnected: () => void;
   /** True when the outage is long enough to be mentioned, false when the Engine is back. */
   readonly onLost: (lost: boolean) => void;
   /** Called periodically until the Engine is back. */
@@ -98,6 +100,7 @@ export class EngineWatch {
 
   #onLost(error: unknown): void {
     const { clock, logger, onLost } = this.#deps;
+    this.#deps.onDisconnected();
     if (!this.#outage.recordLost()) return;
     logger.warn("the Docker Engine does not answer", { error: errorMessage(error) });
     this.#checkSoon();

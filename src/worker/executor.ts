@@ -44,9 +44,12 @@ export type ExecutorEvent =
   | { readonly kind: "connected"; readonly engine: EngineRun }
   /** A container was disconnected from a network. That also happens when it ends. */
   | { readonly kind: "disconnected"; readonly containerId: string }
-  /** A container of this cluster was told to stop, was started or has changed: inspect it. */
+  /**
+   * A container of this cluster has got a signal (`stopping`), was stopped on request, was started or has
+   * changed: inspect it.
+   */
   | {
-      readonly kind: "stopping" | "started" | "changed";
+      readonly kind: "stopping" | "stopped" | "started" | "changed";
       /** The task that has created the container. */
       readonly taskId: string;
       readonly containerId: string;
@@ -89,6 +92,8 @@ export interface Executor {
    */
   create(work: TaskWork, signal: AbortSignal): Promise<CreatedContainer>;
   start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void>;
+  /** Restores the files and networks of a stopped container, so that a user can start it. */
+  prepareStart(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void>;
   /**
    * Makes one of swarmd's own checks (`startup`, `ready` or `live`) against the container of that process.
    * Rejects with the reason if there is no good answer in time.

@@ -81,7 +81,10 @@ export interface RunnerDeps {
   readonly wasInterrupted: (container: ContainerView) => boolean;
 }
 
-/** If somebody else stopped the container, wait this long for a restart. */
+/**
+ * If a container exits after somebody else's signal, wait this long for what they meant: the Engine tells
+ * only afterwards that it was a stop or a restart.
+ */
 export const RESTART_WINDOW_MS = 5_000;
 /** Time for all nodes to stop sending connections to an unhealthy task. */
 const UNHEALTHY_DRAIN_MS = 500;
@@ -132,14 +135,17 @@ export class TaskRunner implements Partner {
   #changed: PromiseWithResolvers<void> = Promise.withResolvers();
   /** The backoff has ended, so the failed step may be retried. */
   #hasBackedOff = false;
-  /** Somebody else stopped the container, and it has not been started since. */
-  #isStoppedByOthers = false;
+  /** The last signal, stop or start of the container. Null after the runner's own signal or stop. */
+  #lastEvent: "stopping" | "stopped" | "started" | null = null;
+  /** The container was stopped by hand before this daemon began, perhaps before a reboot took its files. */
+  #mayLackFiles: boolean;
   /** Cancels waits that are pointless for a task that must end. */
   #abortOnEnding = new AbortController();
 
   constructor(record: TaskRecord, container: ContainerView | null, deps: RunnerDeps) {
     this.#record = record;
     this.#container = container;
+    this.#mayLackFiles = record.status.isStoppedByHand === true;
     this.#deps = deps;
     this.#backoff = new Backoff(STEP_BACKOFF, deps.rng);
     this.#damageCheck = new ContainerDamage(deps);
@@ -220,7 +226,8 @@ export class TaskRunner implements Partner {
     const known = assigned.task.status;
     // STORED(0.3): the status that a leader of an earlier release has stored lacks the ports.
     const lacksPorts = known.listening === undefined && Boolean(status.listening?.length);
-    if (known.state !== status.state || lacksPorts) this.report();
+    const lacksStop = !isTerminal(status.state) && known.isStoppedByHand !== status.isStoppedByHand;
+    if (known.state !== status.state || lacksPorts || lacksStop) this.report();
     // Clients have begun to wait for this task's ports, so the polling must speed up.
     if (assigned.task.clientWait && !before.task.clientWait) this.#listening.readNow();
     this.#stop.observe(assigned);
@@ -250,22 +257,31 @@ export class TaskRunner implements Partner {
   /** Handles an Engine event about the task's container. */
   onContainer({ kind }: ContainerEvent): void {
     const { status, stopReason } = this.#record;
-    if (kind === "stopping") {
-      this.#isStoppedByOthers = stopReason === null;
-      return;
+    if (kind === "stopping" || kind === "stopped") {
+      this.#lastEvent = stopReason === null ? kind : null;
+      if (kind === "stopping" || stopReason !== null) return;
     }
     // The runner itself stops the container.
     if (kind === "disconnected" && stopReason !== null) return;
-    if (kind === "started") this.#isStoppedByOthers = false;
+    if (kind === "started") this.#lastEvent = kind;
     // The runner itself started the container.
-    if (kind === "started" && status.state === "starting") return;
+    if (kind === "started" && status.state === "starting" && !status.isStoppedByHand) return;
     this.invalidate();
+  }
+
+  /**
+   * An Engine that shuts down stops its containers as a user does, but answers no inspection afterwards. So a
+   * stop counts as a user's only if the same run of the Engine has confirmed the exit.
+   */
+  forgetStop(): void {
+    if (this.#lastEvent === "stopped") this.#lastEvent = "stopping";
   }
 
   /** Time left to wait for somebody to restart the container, as `docker restart` does. */
   #restartWaitMs(): number {
     const { phase, finishedAtMs } = this.#container ?? ABSENT_CONTAINER;
-    if (!this.#isStoppedByOthers || phase !== "exited") return 0;
+    const wasSignaled = this.#lastEvent === "stopping" || this.#lastEvent === "stopped";
+    if (!wasSignaled || phase !== "exited") return 0;
     const sinceMs = this.#deps.clock.nowMs() - finishedAtMs;
     return sinceMs < 0 ? 0 : Math.max(0, RESTART_WINDOW_MS - sinceMs);
   }
@@ -343,6 +359,8 @@ export class TaskRunner implements Partner {
     const { state, pid, containerId } = status;
     // With `live-restore`, only the Engine knows whether a task that runs once has succeeded.
     if (mayKeepContainers && pid !== 0 && !isEndingGoal(goal) && runsOnce(assigned)) return;
+    // A stop by hand outlasts the Engine.
+    if (status.isStoppedByHand && !isEndingGoal(goal)) return;
     // A starting task without a pid may have a process: the Engine may have started it without answering.
     if (isTerminal(state) || (state === "starting" && pid === 0)) return;
     const hasEnded = pid === 0 || (await this.#deps.executor.hasEnded(pid, containerId));
@@ -534,6 +552,8 @@ export class TaskRunner implements Partner {
       isDiskFull: this.#isDiskFull,
       note: this.#note,
       awaitsRestart,
+      lastEvent: readService(assigned.spec).keepsContainer ? this.#lastEvent : null,
+      needsGate: assigned.task.standbyVolumes !== undefined,
       interrupted: container !== null && this.#deps.wasInterrupted(container),
       engineLost: this.#engineLost,
       isDeadWithoutEngine: this.#isDeadWithoutEngine,
@@ -678,6 +698,9 @@ export class TaskRunner implements Partner {
     const isNew = view.phase === "running" && view.pid !== status.pid;
     const isWanted = !isEndingGoal(goal) && !isTerminal(status.state);
     if (isNew && isWanted) await this.#deps.networks.started(assigned);
+    if (this.#mayLackFiles && isWanted && view.phase === "exited")
+      await this.#deps.executor.prepareStart(view.id, this.#deps.workOf(assigned), signal);
+    this.#mayLackFiles = false;
     // A companion in an old namespace is stopped and started again. If only the stop has succeeded, the
     // flag must stay set, or the exit would count as the end of the task.
     if (view.phase !== "exited") this.#hasStaleNetwork = await this.#isInOldNamespace(view, signal);

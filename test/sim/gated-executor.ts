@@ -51,6 +51,9 @@ export class GatedExecutor implements Executor {
   start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
     return this.#gate(this.#engine.start(containerId, work, signal));
   }
+  prepareStart(...args: Parameters<Executor["prepareStart"]>): Promise<void> {
+    return this.#gate(this.#engine.prepareStart(...args));
+  }
   ask(pid: number, target: CheckTarget, signal: AbortSignal): Promise<void> {
     return this.#gate(this.#engine.ask(pid, target, signal));
   }

@@ -252,6 +252,11 @@ export class ProjectCluster extends SimCluster {
         continue;
       if (["new", "pending"].includes(status.state)) continue;
       const { image, isJob } = readService(specOfTask(view, task)?.spec);
+      if (status.isStoppedByHand) {
+        if (!isWanted(desiredState))
+          this.store.put({ op: "taskStatus", id, status: { ...status, state: "shutdown" } });
+        continue;
+      }
       if (status.state === "running" && this.busy.has(image)) continue;
       const end =
         image.endsWith(":bad") || this.crashing.has(image)

@@ -174,18 +174,38 @@ export class SimExecutor implements Executor {
     }
   }
 
-  /** Restarts a task's container from outside, as `docker restart` does. */
-  restartTask(taskId: string, pauseMs: number): void {
-    for (const container of this.#containers.values()) {
-      if (container.taskId !== taskId) continue;
+  /** Ends a task's container by a signal from outside, as `docker kill -s TERM` does. */
+  signalTask(taskId: string): void {
+    for (const container of this.#containersOf(taskId)) {
       this.#publish(container, "stopping");
       this.#exit(container, STOP_EXIT_CODE);
-      this.#later(container, pauseMs, () => {
-        container.network = ++this.#counter;
-        this.#change(container, { phase: "running", pid: container.network });
-        this.#publish(container, "started");
-      });
     }
+  }
+
+  /** As `docker stop` does. An Engine that shuts down sends the same events. */
+  stopTask(taskId: string): void {
+    this.signalTask(taskId);
+    for (const container of this.#containersOf(taskId)) this.#publish(container, "stopped");
+  }
+
+  /** As `docker start` does. */
+  startTask(taskId: string): void {
+    for (const container of this.#containersOf(taskId)) {
+      container.network = ++this.#counter;
+      this.#change(container, { phase: "running", pid: container.network });
+      this.#publish(container, "started");
+    }
+  }
+
+  /** As `docker restart` does. */
+  restartTask(taskId: string, pauseMs: number): void {
+    this.stopTask(taskId);
+    for (const container of this.#containersOf(taskId))
+      this.#later(container, pauseMs, () => this.startTask(taskId));
+  }
+
+  #containersOf(taskId: string): readonly SimContainer[] {
+    return [...this.#containers.values()].filter(container => container.taskId === taskId);
   }
 
   /** Disconnects a task's container from its last network, as `docker network disconnect` does. */
@@ -342,6 +362,12 @@ export class SimExecutor implements Executor {
     if (health !== null) {
       this.#later(container, health.afterMs, () => this.#setHealth(container, health.becomes));
     }
+  }
+
+  async prepareStart(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
+    const container = this.#require(containerId);
+    await this.#call("inspect", CALL_MS, signal);
+    if (work.files.length > 0) this.filesOf.add(container.creatorId);
   }
 
   #adopt(container: SimContainer, work: TaskWork): void {

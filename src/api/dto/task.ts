@@ -34,7 +34,8 @@ export function taskDto(view: TaskView): object {
   };
 }
 
-function statusDto(status: TaskStatus): object {
+function statusDto(reported: TaskStatus): object {
+  const status = reported.isStoppedByHand ? asStopped(reported) : reported;
   return {
     Timestamp: timeText(status.timestampMs),
     State: status.state,
@@ -44,6 +45,11 @@ function statusDto(status: TaskStatus): object {
     ...containerStatusDto(status),
     PortStatus: optional("Ports", status.ports.map(portDto)),
   };
+}
+
+/** Clients know no task that goes on without a process, so they see the state of its container. */
+function asStopped({ health: _notReady, ...status }: TaskStatus): TaskStatus {
+  return isTerminal(status.state) ? status : { ...status, state: "shutdown", pid: 0 };
 }
 
 /** The field `ContainerStatus`. Absent until the task has a container or has reached `starting`. */

@@ -375,7 +375,7 @@ export class RemoteContainers {
    * answer. A full name or id of a task's container wins. For a shorter name, the local container wins.
    */
   async #findForAdmin(
-    { ref, action }: ReachableRequest,
+    { ref, action, isStopOrStart }: ReachableRequest,
     { person }: Caller,
     signal: AbortSignal,
   ): Promise<Found | null> {
@@ -392,7 +392,8 @@ export class RemoteContainers {
     };
     const findTask = async (): Promise<TaskContainer | null> => {
       try {
-        return (await control?.call("task.container", { ref: name }, signal)) ?? null;
+        const operation = isStopOrStart ? "task.keptContainer" : "task.container";
+        return (await control?.call(operation, { ref: name }, signal)) ?? null;
       } catch (error) {
         // Several tasks match. A container of this host may have the same name as their service.
         if (!isSwarmError(error, "invalid_argument")) throw error;

@@ -19,7 +19,7 @@ export function checkRequest(
   if (!isLimited(person)) return;
   const { path } = splitVersion(url.split("?", 1)[0] ?? "", FALLBACK_API_VERSION);
   // `RemoteContainers` asks the cluster about the container.
-  if (reachableRequest(method, path) !== null) return;
+  if (reachableRequest(method, path)?.isStopOrStart === false) return;
   const rule = known.rule(method, path);
   if (rule === "operations") return;
   if (rule === "unknown") throw new SwarmError("not_found", `${path}: not found`);

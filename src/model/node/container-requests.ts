@@ -4,8 +4,8 @@ import type { Role } from "../access/person.ts";
  * The Engine requests about a task's container that a manager may forward to another node, each with
  * the role that a user needs for the task's service.
  *
- * Requests that start, stop or update the container are left out, because the cluster decides that. If
- * a signal ends the container, the restart policy applies.
+ * Requests that update or remove the container are left out, because the cluster decides that. If a signal
+ * ends the container, the restart policy applies.
  */
 const REQUESTS: Readonly<Record<string, Role>> = {
   "GET containers json": "view",
@@ -24,6 +24,9 @@ const REQUESTS: Readonly<Record<string, Role>> = {
   "POST containers exec": "deploy",
   "POST containers kill": "deploy",
   "POST containers resize": "deploy",
+  "POST containers stop": "admin",
+  "POST containers start": "admin",
+  "POST containers restart": "admin",
   "GET exec json": "deploy",
   "POST exec start": "deploy",
   "POST exec resize": "deploy",
@@ -41,6 +44,8 @@ export interface ReachableRequest {
   readonly ref: string;
   readonly action: string;
   readonly role: Role;
+  /** It stops or starts the container. Only a replica that keeps its container allows that. */
+  readonly isStopOrStart: boolean;
 }
 
 /** Parses a request; null if it may not be forwarded. `path` has no version and no query. */
@@ -49,5 +54,6 @@ export function reachableRequest(method: string, path: string): ReachableRequest
   const asked = `${method} ${place} ${action}`;
   const role = Object.hasOwn(REQUESTS, asked) ? REQUESTS[asked] : undefined;
   if (role === undefined) return null;
-  return { kind: place === "exec" ? "exec" : "container", ref, action, role };
+  const kind = place === "exec" ? "exec" : "container";
+  return { kind, ref, action, role, isStopOrStart: role === "admin" };
 }

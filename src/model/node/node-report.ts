@@ -66,6 +66,7 @@ const decodeStatus = json.object({
   health: json.oneOf(["unhealthy", "notReady"]),
   isAwaitingSites: json.flag,
   hasExited: json.flag,
+  isStoppedByHand: json.flag,
   isDiskFull: json.strictBoolean,
   isInterrupted: json.flag,
   hasFailedInit: json.flag,

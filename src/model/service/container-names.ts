@@ -2,9 +2,11 @@ import type { ServiceSpec } from "../api/service-spec.ts";
 import { releasesOf } from "../state/releases.ts";
 import type { Service, Task } from "../state/rows.ts";
 import { stackOf, unscoped } from "../state/stack-names.ts";
+import { isTerminal } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import { readService } from "./read-service.ts";
 import { isStopped } from "./stopping.ts";
+import { stopsByHand } from "./stops-by-hand.ts";
 
 /** The names by which scripts for docker compose find containers (docs/design/containers.md). */
 
@@ -40,17 +42,29 @@ function numberedName(stack: string, service: string, slot: number): string {
   return `${stack}-${unscoped(stack, service)}-${slot}`;
 }
 
-/** The stopped service whose first container docker compose would give this name, even if it has none yet. */
+/**
+ * The service that `docker start NAME` starts: a stopped one whose first container docker compose would give
+ * this name, even if it has none yet, or one with a replica of that name that was stopped by hand.
+ */
 export function stoppedServiceNamed(view: StateView, name: string): Service | undefined {
   const hasName = ({ spec }: Service): boolean => {
     const stack = stackOf(spec.Labels);
     const given = containerNamesOf(view, stack)?.[spec.Name];
     return name === given || name === numberedName(stack, spec.Name, 1);
   };
+  const isMeant = (service: Service): boolean =>
+    isStopped(service.spec) ? hasName(service) : endedStopNamed(view, service, name) !== undefined;
   return view
     .table("services")
     .unordered()
-    .find(service => !service.pendingDelete && isStopped(service.spec) && hasName(service));
+    .find(service => !service.pendingDelete && isMeant(service));
+}
+
+/** A task that had to end after `docker stop`, as in a drain, so that no Engine can start its container. */
+export function endedStopNamed(view: StateView, { id }: Service, name: string): Task | undefined {
+  return stopsByHand(view, id).find(
+    task => isTerminal(task.status.state) && hasComposeName(view, task, name),
+  );
 }
 
 /** The name that `compose run --name` has given a one-off job. It is stored as the first network alias. */

@@ -442,6 +442,11 @@ export interface TaskStatus {
   /** The process of a running task is gone. Unlike a failed check, this only keeps connections away. */
   readonly hasExited?: true;
   /**
+   * A user has stopped the container with `docker stop`. The task goes on, so that `docker start` finds its
+   * files and addresses. If it must end all the same, it keeps this flag, and gets no successor.
+   */
+  readonly isStoppedByHand?: true;
+  /**
    * Set if the container ended with its Engine or host, through no fault of its own. See `wasInterrupted`.
    */
   readonly isInterrupted?: true;

@@ -106,3 +106,6 @@ export function hasRun({
   const isStarted = ["starting", "failed", "complete"].includes(status.state);
   return runningSinceMs > 0 || (isStarted && status.containerId !== "");
 }
+
+/** The error of a task with `isStoppedByHand`. */
+export const STOPPED_BY_HAND_TEXT = "stopped with docker stop";

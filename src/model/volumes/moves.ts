@@ -4,6 +4,7 @@ import type { DiskAmount } from "../node/volume-work.ts";
 import { readService } from "../service/read-service.ts";
 import { declaredRole, roleOf, runsContinuously } from "../service/role.ts";
 import { isStopped } from "../service/stopping.ts";
+import { isWhollyStopped } from "../service/stops-by-hand.ts";
 import { mayHaveStarted } from "../state/job-start.ts";
 import type { Service, Task } from "../state/rows.ts";
 import { isServing } from "../state/serving.ts";
@@ -129,7 +130,8 @@ export function servicesToResume(view: StateView, move: VolumeMove): readonly Se
     if (pendingDelete || !runsContinuously(spec)) return false;
     // A stopped service runs again only if this move has stopped it.
     if (isStopped(spec)) return move.stopped?.includes(spec.Name);
-    const isBack = view.tasksOfService(id).some(task => isServing(view, task));
+    const isBack =
+      view.tasksOfService(id).some(task => isServing(view, task)) || isWhollyStopped(view, id);
     // A "step" does its work once, like a migration, so it is not expected back.
     return readService(spec).replicas !== 0 && !isBack && roleOf(view, { id, spec }) !== "step";
   });

@@ -33,7 +33,8 @@ export function mayComeBack(node: Node | undefined): boolean {
 
 /** Whether the task runs on a node that is not down. */
 export function isUp(view: StateView, task: Task): boolean {
-  return task.status.state === "running" && !isGone(nodeOf(view, task.nodeId));
+  const { state, isStoppedByHand } = task.status;
+  return state === "running" && !isStoppedByHand && !isGone(nodeOf(view, task.nodeId));
 }
 
 /** Whether the task ran on a node that is down now, and may still run there. */

@@ -11,5 +11,5 @@ export function leavesForReboot(view: StateView, task: Task): boolean {
   const service = view.table("services").get(task.serviceId);
   if (service === undefined || !isWanted(task.desiredState) || task.status.state !== "running")
     return false;
-  return reasonToStay(view, service.spec) === null;
+  return !task.status.isStoppedByHand && reasonToStay(view, service.spec) === null;
 }

@@ -107,7 +107,7 @@ export function startRelocations(draft: ServiceDraft): void {
  */
 function awaitsTurn(slot: Slot): boolean {
   const [task] = slot.wanted;
-  if (!task?.relocation || slot.wanted.length > 1) return false;
+  if (!task?.relocation || slot.wanted.length > 1 || task.status.isStoppedByHand) return false;
   return !successorsOf(slot, task).some(endedByItself);
 }
 

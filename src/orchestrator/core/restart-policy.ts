@@ -26,6 +26,7 @@ function restartsBefore(task: Task, slot: Slot, windowMs: number): number {
  * or a lost node, does not use up an attempt: only the policy's condition counts.
  */
 export function shouldRestart(view: StateView, task: Task, slot: Slot): boolean {
+  if (task.status.isStoppedByHand) return false;
   const policy = taskRestartPolicy(view, task);
   if (policy.condition === "none")
     return !hasExited(task) && readService(specOfTask(view, task)?.spec).outlivesHosts;

@@ -14,7 +14,7 @@ import { dependencyWait } from "./dependency-wait.ts";
 import { type ServiceDraft, type Slot, slotKey, wantedOf } from "./draft.ts";
 import { FreePlaces, isUnplaced } from "./free-places.ts";
 import { backoffAfterLoss, hostLosses } from "./host-loss.ts";
-import { isAway, isGone, isUp, keepsTasks, nodeOf } from "./nodes.ts";
+import { isAway, isGone, isUp, keepsTasks, mayComeBack, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import { failuresInARow, mayStart, restartDelayMs, startsAtMs } from "./restart-delay.ts";
 import { shouldRestart } from "./restart-policy.ts";
@@ -109,6 +109,10 @@ export function planRestarts(draft: ServiceDraft, key: string, run: RunState): v
   dropStandIns(draft, key);
   for (const task of wantedOf(draft.slot(key))) {
     if (run === "complete" && task.status.state === "complete") continue;
+    if (task.status.isStoppedByHand) {
+      if (!mayResume(draft, task)) draft.setDesired(task, "shutdown");
+      continue;
+    }
     if (isInBackoff(draft, key, task)) continue;
     if (isAway(draft.view, task)) {
       planStandIn(draft, key, task, run);
@@ -120,6 +124,13 @@ export function planRestarts(draft: ServiceDraft, key: string, run: RunState): v
     if (lost || ended) planRestart(draft, key, task, { lost, isForced, run });
   }
   planPromotions(draft, key, run);
+}
+
+/** Whether a task that was stopped by hand may wait for `docker start`, even if its node is down. */
+function mayResume(draft: ServiceDraft, task: Task): boolean {
+  if (isTerminal(task.status.state) || task.hasLeftVolumes) return false;
+  if (mustRestartForData(draft, task)) return false;
+  return mayComeBack(nodeOf(draft.view, task.nodeId)) || !isLost(draft, task);
 }
 
 /**
@@ -251,7 +262,9 @@ function standInFor(draft: ServiceDraft, away: Task, slot: Slot | undefined): Ta
 function dropStandIns(draft: ServiceDraft, key: string): void {
   const wanted = wantedOf(draft.slot(key));
   if (wanted.length < 2) return;
-  const returned = wanted.find(task => isUp(draft.view, task));
+  const returned = wanted.find(
+    ({ status, nodeId }) => status.state === "running" && !isGone(nodeOf(draft.view, nodeId)),
+  );
   if (
     returned === undefined ||
     returned.relocation ||

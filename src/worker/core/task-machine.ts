@@ -5,6 +5,7 @@ import {
   ENGINE_STOPPED_TEXT,
   INTERRUPTED_TEXT,
   isTerminal,
+  STOPPED_BY_HAND_TEXT,
   type TaskState,
   UNHEALTHY_TEXT,
 } from "../../model/state/task-state.ts";
@@ -66,7 +67,7 @@ export interface StepFailure {
 }
 
 /** Why swarmd stops the container. It is saved before the stop. */
-export type StopReason = "shutdown" | "unhealthy" | "disconnected" | "damaged" | "hook";
+export type StopReason = "shutdown" | "unhealthy" | "disconnected" | "damaged" | "hook" | "ungated";
 
 export interface MachineInput {
   readonly goal: Goal;
@@ -101,6 +102,10 @@ export interface MachineInput {
   readonly interrupted: boolean;
   /** Somebody else stopped the container a moment ago and may start it again. */
   readonly awaitsRestart: boolean;
+  /** What the Engine has last reported of a container that the replica keeps. */
+  readonly lastEvent?: "stopping" | "stopped" | "started" | null;
+  /** The task's volumes have a standby, so its container needs a gate (docs/design/standby.md). */
+  readonly needsGate?: boolean;
   /** The Engine has been unreachable for so long that the status should mention it. */
   readonly engineLost: boolean;
   /** The Engine is lost, and the task certainly has no process. */
@@ -125,6 +130,7 @@ export interface Decision {
 export const ENGINE_LOST_TEXT = waitReason("engineLost", {});
 const LOST_TEXT = "the task's container is gone: it was removed without swarmd";
 const DAMAGED_TEXT = "the task's container was damaged";
+const UNGATED_TEXT = "the cluster starts the container again, because its volumes have a standby";
 export const DISCONNECTED_TEXT = "the task's container was disconnected from one of its networks";
 
 /**
@@ -134,8 +140,9 @@ export const DISCONNECTED_TEXT = "the task's container was disconnected from one
  * 3. The Engine is lost and the task has no process: end the task.
  * 4. The container is damaged: remove it, and end the task.
  * 5. The status must stop saying that the container's state is unknown.
- * 6. The goal is to end: stop the container.
- * 7. Otherwise the handler of the task's state advances it (`ADVANCE`).
+ * 6. A user has started the container that they had stopped: the task continues.
+ * 7. The goal is to end: stop the container.
+ * 8. Otherwise the handler of the task's state advances it (`ADVANCE`).
  */
 export function decide(given: MachineInput): Decision {
   const input = withHealthAsReadiness(given);
@@ -152,9 +159,27 @@ export function decide(given: MachineInput): Decision {
   if (isKnown && isWaitReason("unknown", status.err)) {
     return report(input, { err: status.state === "running" ? (input.note ?? "") : "" });
   }
+  const wasStarted = container?.phase === "running" || input.lastEvent === "started";
+  if (status.isStoppedByHand && wasStarted) return resume(input);
   if (isEndingGoal(input.goal)) return end(input);
   const handler = ADVANCE[input.status.state];
   return handler === undefined ? reportState(input, "accepted", "accepted") : handler(input);
+}
+
+/**
+ * Ends a stop by hand. A container that a user starts has no gate, and its volumes may have failed over
+ * unknown to this node. So such a task ends instead, and the leader decides about the next start.
+ */
+function resume(input: MachineInput): Decision {
+  const { isStoppedByHand: _stopped, ...status } = input.status;
+  // A running task stays `hasExited` until `run` has reported its new process.
+  const change = {
+    err: "",
+    exitCode: 0,
+    ...(status.state !== "running" && { state: status.state }),
+  };
+  const resumed = report({ ...input, status }, change);
+  return input.needsGate ? { ...stop(input, "ungated"), status: resumed.status } : resumed;
 }
 
 /** With `keepsUnhealthy`, turns a failing health check into a failing readiness check. */
@@ -449,7 +474,11 @@ function stop(input: MachineInput, reason: StopReason): Decision {
 
 /** The container of a started task has ended. */
 function ended(input: MachineInput, container: ContainerView): Decision {
-  if (container.phase === "exited") return input.awaitsRestart ? WAIT : finish(input, container);
+  if (container.phase === "exited") {
+    if (input.status.isStoppedByHand || input.lastEvent === "stopped")
+      return stayStopped(input, container);
+    return input.awaitsRestart ? WAIT : finish(input, container);
+  }
   if (container.phase === "removing") return awaitRemoval(input);
   if (container.phase === "created") {
     return reportError(input, container.error || "the task's container is no longer running");
@@ -459,13 +488,23 @@ function ended(input: MachineInput, container: ContainerView): Decision {
     : reportError(input, LOST_TEXT);
 }
 
+/** Waits for `docker start`, however long that takes. */
+function stayStopped(input: MachineInput, { exitCode }: ContainerView): Decision {
+  const { status, engineLost } = input;
+  if (status.isStoppedByHand && (engineLost || status.err === STOPPED_BY_HAND_TEXT)) return WAIT;
+  const facts = { isStoppedByHand: true, hasExited: true, health: "notReady" } as const;
+  return report(input, { ...facts, exitCode, err: STOPPED_BY_HAND_TEXT });
+}
+
 /**
  * The final status after an exit: requested, complete or failed (texts of moby's container
  * executor).
  */
 function finish(input: MachineInput, container: ContainerView): Decision {
   const seen = { containerId: container.id, pid: 0, exitCode: container.exitCode };
-  if (input.stopReason === "shutdown") {
+  if (input.stopReason === "ungated")
+    return report(input, { ...seen, state: "failed", err: UNGATED_TEXT, isInterrupted: true });
+  if (input.stopReason === "shutdown" || input.status.isStoppedByHand) {
     const early = input.status.state === "starting" && { wasStarting: true as const };
     return report(input, { ...seen, ...early, state: "shutdown", message: "shutdown", err: "" });
   }

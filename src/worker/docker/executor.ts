@@ -110,6 +110,7 @@ const STOP_TIMEOUT_MS = 30_000;
 /** Events after which the container is inspected again. */
 const WATCHED_EVENTS = [
   "kill",
+  "stop",
   "start",
   "die",
   "oom",
@@ -554,7 +555,7 @@ export class DockerExecutor implements Executor {
     return this.#standbys.start(standbyVolumes, start, signal);
   }
 
-  async #start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
+  async prepareStart(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
     const prepared = this.#fullyConnected.get(containerId) ?? (await this.#prepare(work, signal));
     const isFullyConnected = this.#fullyConnected.delete(containerId);
     // Rewrite the files even for a new container: /etc/hosts needs its id, the default host name.
@@ -566,6 +567,10 @@ export class DockerExecutor implements Executor {
       await reconnectNetworks(docker, found, prepared.endpoints);
       await this.#copyToVolumes(work.assigned.task, signal);
     }
+  }
+
+  async #start(containerId: string, work: TaskWork, signal: AbortSignal): Promise<void> {
+    await this.prepareStart(containerId, work, signal);
     await this.#projectFiles?.fill(await this.#withImageCopy(work, signal), signal);
     if (readService(work.assigned.spec).ownsInlineFiles)
       await copyConfigs(this.#container(containerId, signal, START_TIMEOUT_MS), work.files);
@@ -776,5 +781,6 @@ function containerEvent(
   if (action === "kill" && (signal ?? SIGKILL) === SIGKILL) return null;
   const containerId = actor?.ID ?? "";
   if (action === "kill") return { kind: "stopping", taskId, containerId };
+  if (action === "stop") return { kind: "stopped", taskId, containerId };
   return { kind: action === "start" ? "started" : "changed", taskId, containerId };
 }

@@ -120,6 +120,28 @@ export const STORIES: Readonly<Record<string, Story>> = {
         for (const container of project.running(name)) await project.crash(container);
     }
   }),
+  "docker stop lasts until start or up, also through a power cut": keeping(async project => {
+    for (const line of ["start", "up"]) {
+      for (const name of ["db", "cache", "agent"]) {
+        const [{ id, host } = project.only(name)] = project.running(name);
+        project.machine(host).engine.stopTask(id);
+      }
+      await project.scene.sleep(10_000);
+      const comeBack = powerCut(project);
+      await project.scene.sleep(3_000);
+      comeBack();
+      await project.scene.sleep(300_000);
+      const counts = ["db", "cache", "agent"].map(name => project.running(name).length);
+      assert.deepEqual(counts, [0, 0, 2]);
+      await project.must(`compose ${line}`);
+    }
+  }),
+  "a stop of the service after docker stop, and a start": keeping(async project => {
+    const { id, host } = project.only("db");
+    project.machine(host).engine.stopTask(id);
+    await project.must("compose stop");
+    await project.must("compose start");
+  }),
   "a short power cut": returning(powerCut, 3_000),
   "a long power cut": returning(powerCut, 120_000),
   "a short stop of the Engine": returning(engineStop, 3_000),

@@ -153,6 +153,18 @@ export const CONTAINERS = [
     "compose down && docker -H $API inspect $PROJECT-sql",
   ),
   history(
+    "docker-stop",
+    project({ web: { scale: 2, restart: "always" }, db: { ...SQL, restart: "unless-stopped" } }),
+    UP,
+    "docker -H $API stop $PROJECT-sql $PROJECT-web-2",
+    "compose ps --services --status exited | show",
+    "docker -H $API start $PROJECT-sql",
+    "compose start",
+    "docker -H $API stop $PROJECT-sql",
+    UP,
+    "docker -H $API restart $PROJECT-sql",
+  ),
+  history(
     "process-options",
     project({
       web: {

@@ -1,4 +1,6 @@
 import t, { type Test } from "tap";
+import { SwarmError } from "../../../src/base/errors.ts";
+import type { TaskStatus } from "../../../src/model/state/rows.ts";
 import { CLUSTER_LABEL } from "../../../src/worker/core/container-config.ts";
 import { managerRig, message } from "../../support/manager-rig.ts";
 import { projectSpec } from "../../support/project-cluster.ts";
@@ -7,15 +9,18 @@ import { aNode, aService, aStatus, aTask, createService } from "../../support/ro
 const ID = "db".repeat(32);
 
 /** The compose service `db` runs on another host. */
-async function rig(t: Test) {
-  const { ask, engine, store } = await managerRig(t);
-  const status = aStatus("running", { containerId: ID });
+async function rig(t: Test, more: Partial<TaskStatus> = {}) {
+  const { ask, engine, store, lifecycle } = await managerRig(t);
+  const status = aStatus("running", { containerId: ID, pid: 0, ...more });
   const task = { id: "t", serviceId: "s", serviceName: "shop_db", nodeId: "far", slot: 1, status };
   store.put(
     ...createService(aService({ id: "s", spec: { ...projectSpec("db"), Name: "shop_db" } })),
   );
   store.put({ op: "create", table: "nodes", row: aNode({ id: "far" }) });
   store.put({ op: "create", table: "tasks", row: aTask(task) });
+  lifecycle.reach = {
+    open: node => Promise.reject(new SwarmError("unavailable", `asked ${node}`)),
+  };
   return { ask, engine };
 }
 
@@ -51,3 +56,20 @@ t.test("a local container with the name is changed, unless a replica has left it
     t.equal((await ask("POST", "/containers/shop-db-1/stop")).status, status, local.Id);
   }
 });
+
+t.test(
+  "stop, start and restart reach a kept container on its host once it has started",
+  async t => {
+    const { ask } = await rig(t, { pid: 7 });
+    for (const verb of ["stop", "start", "restart"]) {
+      for (const ref of ["shop-db-1", ID])
+        t.equal(message(await ask("POST", `/containers/${ref}/${verb}`)), "503 asked far", verb);
+      for (const ref of ["shop_db", "db"])
+        t.equal((await ask("POST", `/containers/${ref}/${verb}`)).status, 404, ref);
+    }
+    for (const state of ["ready", "shutdown"] as const) {
+      const other = await rig(t, { state, pid: state === "ready" ? 0 : 7 });
+      t.equal((await other.ask("POST", "/containers/shop-db-1/start")).status, 404, state);
+    }
+  },
+);

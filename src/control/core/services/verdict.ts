@@ -14,6 +14,7 @@ import { replicasOf } from "../../../model/service/replicas.ts";
 import { isUnexpectedExit } from "../../../model/service/role.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
 import { isStopped } from "../../../model/service/stopping.ts";
+import { isWhollyStopped } from "../../../model/service/stops-by-hand.ts";
 import { conditionLabels, isUnder } from "../../../model/state/conditions.ts";
 import type { PlanContext } from "../../../model/state/planner.ts";
 import { hostnameOf, type Service, type Task } from "../../../model/state/rows.ts";
@@ -227,7 +228,8 @@ function failureOf({ view, service, nowMs }: ServiceDraft): Omit<Judgment, "stat
  */
 function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evidence): Judgment {
   const { view, service, nowMs } = draft;
-  if (isStopped(service.spec)) return { state: "ready", condition: "working", reason: "stopped" };
+  if (isStopped(service.spec) || isWhollyStopped(view, service.id))
+    return { state: "ready", condition: "working", reason: "stopped" };
   if (isScheduled(service))
     return { state: "ready", condition: "working", reason: "runs on a schedule" };
   const failure = failureOf(draft);
@@ -256,7 +258,9 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
     };
   const live = tasks.filter(isLive);
   // `health` is set only while a check fails.
-  const unhealthy = live.find(({ status }) => status.health !== undefined);
+  const unhealthy = live.find(
+    ({ status }) => status.health !== undefined && !status.isStoppedByHand,
+  );
   if (unhealthy)
     return {
       state: "short",

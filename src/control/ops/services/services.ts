@@ -5,7 +5,7 @@ import type { NamedVerdict } from "../../../model/answers/verdict.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { specsOf } from "../../../model/harms/specs.ts";
 import { affinityWarnings } from "../../../model/service/affinity.ts";
-import { stoppedServiceNamed } from "../../../model/service/container-names.ts";
+import { endedStopNamed, stoppedServiceNamed } from "../../../model/service/container-names.ts";
 import { authOf, withRegistryAuth } from "../../../model/service/edit-spec.ts";
 import { keptHostNotes } from "../../../model/service/host-tie.ts";
 import { replicasWarnings } from "../../../model/service/replicas.ts";
@@ -13,7 +13,9 @@ import { scheduleIn } from "../../../model/service/schedule.ts";
 import { usersWarnings } from "../../../model/service/site-users.ts";
 import { sameService } from "../../../model/service/spec-equality.ts";
 import { servicesAfter } from "../../../model/service/start-order.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
+import { patchOf } from "../../../model/state/change.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -39,6 +41,7 @@ import { refuseLarge, rehearse, rehearsedSpec } from "../../core/planning/rehear
 import { closingNotes, withClosedPorts } from "../../core/services/closed-ports.ts";
 import { checkCompanions } from "../../core/services/companions.ts";
 import { checkComposeRollback, underComposeRules } from "../../core/services/compose-rules.ts";
+import { startChanges } from "../../core/services/run-state.ts";
 import {
   checkNetworksKept,
   createServiceChanges,
@@ -302,9 +305,26 @@ function findStartable({ view }: OperationContext, { ref }: Ref): { readonly id:
   return { id: service.id };
 }
 
+/** Carries out `docker start NAME` for what `findStartable` finds. */
+async function startByName(ctx: OperationContext, { ref }: Ref): Promise<void> {
+  const service = ctx.view.table("services").get(findStartable(ctx, { ref })?.id ?? "");
+  if (service === undefined) return;
+  const task = endedStopNamed(ctx.view, service, ref);
+  if (isStopped(service.spec) || task === undefined) return ctx.submit(startChanges(service, ctx));
+  // Without the flag, the planner gives the task a successor. The empty patch wakes it.
+  const { isStoppedByHand: _stopped, ...status } = task.status;
+  await ctx.submit([{ op: "taskStatus", id: task.id, status }, patchOf("services", service, {})]);
+}
+
 export const SERVICE_OPERATIONS = {
   /** For `docker start`, which must also work without a leader. */
   "service.startable": operation({ kind: "local", access: ADMINS, run: findStartable }),
+  "service.startByName": operation({
+    kind: "write",
+    repeatable: true,
+    access: ADMINS,
+    run: startByName,
+  }),
   "service.list": operation({
     kind: "read",
     access: {

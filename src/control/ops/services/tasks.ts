@@ -123,11 +123,23 @@ function taskContainer(
   const isSeen = ({ serviceName }: Task): boolean =>
     person === null || roleOn(person, serviceName) !== null;
   const task = findTaskContainer(ctx.view, args.ref, isSeen);
-  if (task === null) return null;
+  return task && containerOf(ctx.view, task, args.ref);
+}
+
+function containerOf(view: StateView, task: Task, ref: string): TaskContainer {
   const { serviceId, nodeId, status } = task;
   const found = { name: taskName(task), serviceId, nodeId, containerId: status.containerId };
-  const isComposeName = [hasComposeName, hasRunName].some(has => has(ctx.view, task, args.ref));
+  const isComposeName = [hasComposeName, hasRunName].some(has => has(view, task, ref));
   return isComposeName ? { ...found, isComposeName } : found;
+}
+
+/** The container that `docker stop` and `start` may change: a kept one, whose task is alive. */
+function keptContainer({ view }: OperationContext, { ref }: Ref): TaskContainer | null {
+  const task = containerOwner(view, ref) && findTaskContainer(view, ref);
+  if (task === null || !readService(specOfTask(view, task)?.spec).keepsContainer) return null;
+  const { state, pid } = task.status;
+  const goesOn = task.desiredState === "running" && !isTerminal(state) && pid > 0;
+  return goesOn ? containerOf(view, task, ref) : null;
 }
 
 /** The task that has this name from `compose run --name`. */
@@ -143,6 +155,7 @@ function namedRun({ view }: OperationContext, { ref }: { readonly ref: string })
 export const TASK_OPERATIONS = {
   /** For `docker rm`, which must also work without a leader. */
   "task.namedRun": operation({ kind: "local", access: ADMINS, run: namedRun }),
+  "task.keptContainer": operation({ kind: "local", access: ADMINS, run: keptContainer }),
   "task.containerOwner": operation({
     kind: "local",
     access: ADMINS,

@@ -90,7 +90,9 @@ export function commandsBefore(
   nodeId: string,
   names: readonly string[],
 ): BackupJob["before"] | string {
-  const tasks = tasksOfSources(view, nodeId, names).filter(task => isWanted(task.desiredState));
+  const tasks = tasksOfSources(view, nodeId, names).filter(
+    task => isWanted(task.desiredState) && !task.status.isStoppedByHand,
+  );
   const commands: BackupJob["before"][number][] = [];
   for (const serviceId of new Set(tasks.map(task => task.serviceId))) {
     const { name, backup } = readService(view.table("services").get(serviceId)?.spec);

@@ -10,14 +10,19 @@ import { createInSlot } from "../../../orchestrator/core/restart.ts";
 import { isExhausted } from "../../../orchestrator/core/restart-policy.ts";
 
 /**
- * A replica is *idle* if it has ended, and its restart policy does not start it again. As with docker
- * compose, `start` and `up` start it, whatever its exit code was and however long it has run.
+ * A replica is *idle* if a user has stopped it with `docker stop`, or if it has ended and its restart policy
+ * does not start it again. As with docker compose, `start` and `up` start it, whatever its exit code was and
+ * however long it has run.
  */
 
 function idleSlots(draft: ServiceDraft): readonly Slot[] {
   const { spec } = draft.service;
   if (!runsContinuously(spec) || isStopped(spec)) return [];
-  return draft.slots().filter(slot => needsTask(draft, slot) && isExhausted(draft, slot));
+  const isStoppedByHand = ({ wanted }: Slot): boolean =>
+    wanted.length > 0 && wanted.every(({ status }) => status.isStoppedByHand);
+  return draft
+    .slots()
+    .filter(slot => isStoppedByHand(slot) || (needsTask(draft, slot) && isExhausted(draft, slot)));
 }
 
 /**
@@ -39,6 +44,7 @@ export function idleStarts(
   const draft = new ServiceDraft(view, service, { nowMs, ids });
   for (const slot of idleSlots(draft)) {
     const { specVersion } = slot.tasks.at(-1) ?? service;
+    for (const task of slot.wanted) draft.setDesired(task, "shutdown");
     createInSlot(draft, { ...slot, specVersion }, 0, "running");
   }
   return draft.finish().changes;

@@ -38,6 +38,7 @@ import { withFullNamesOf } from "../../../model/service/short-names.ts";
 import { usersWarnings } from "../../../model/service/site-users.ts";
 import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
 import { isStopped, sameVersion } from "../../../model/service/stopping.ts";
+import { stopsByHand } from "../../../model/service/stops-by-hand.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Provenance, Release } from "../../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../../model/state/releases.ts";
@@ -472,6 +473,8 @@ function withExposed(spec: NamedSpec, ports: string): NamedSpec {
 function needsRestart({ view, nowMs }: OperationContext, service: Service): boolean {
   // A restore has undone the job's work.
   if (isUndone(service)) return true;
+  // `idleStarts` starts those replicas, and leaves the others running.
+  if (stopsByHand(view, service.id).length > 0) return false;
   return !service.startWait && releaseProgressOf(view, service, nowMs).state === "failed";
 }
 

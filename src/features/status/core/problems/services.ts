@@ -4,11 +4,16 @@ import type { Finding, Problem } from "../../../../model/answers/problem.ts";
 import { socketAdvice, socketText } from "../../../../model/service/docker-socket.ts";
 import { FAILED_STARTS_MAX, isReplacedAndKept } from "../../../../model/service/kept-containers.ts";
 import { readService } from "../../../../model/service/read-service.ts";
+import { isStopped } from "../../../../model/service/stopping.ts";
+import { isWhollyStopped, stopsByHand } from "../../../../model/service/stops-by-hand.ts";
 import type { Service } from "../../../../model/state/rows.ts";
+import { stackOf, unscoped } from "../../../../model/state/stack-names.ts";
 import { compareByAge } from "../../../../model/state/task-age.ts";
 import { isWanted } from "../../../../model/state/task-state.ts";
 import { updateText } from "../../../../model/state/update-text.ts";
 import type { StateView } from "../../../../model/state/view.ts";
+import { plural } from "../../../../model/text/amounts.ts";
+import { composeCommand } from "../../../../model/text/compose-commands.ts";
 import { timeOfDay } from "../../../../model/text/durations.ts";
 import { failedInitOf, failedInitText } from "../../../../model/volumes/failed-init.ts";
 import { openPortFinding, wayOutFinding } from "./exposure.ts";
@@ -27,7 +32,8 @@ export function serviceProblems(view: StateView, nowMs: number): readonly Proble
     const add = (topic: string, found: Finding | null, link = `#/services/${service.id}`): void => {
       if (found !== null) problems.push({ ...found, key: `${topic}/${service.id}`, link, owner });
     };
-    add("tasks", taskFinding(view, service, nowMs));
+    add("stopped", stoppedByHand(view, service));
+    if (!isWhollyStopped(view, service.id)) add("tasks", taskFinding(view, service, nowMs));
     add("update", isPausedBySuccess(view, service, nowMs) ? null : failedUpdate(service));
     add("run", failedRun(view, service));
     add("schedule", heldUpSchedule(service));
@@ -39,6 +45,24 @@ export function serviceProblems(view: StateView, nowMs: number): readonly Proble
     add("socket", dockerSocket(service));
   }
   return problems;
+}
+
+/** It is only a note, because a script may stop a database for each night's copy. */
+function stoppedByHand(view: StateView, { id, spec }: Service): Finding | null {
+  const tasks = stopsByHand(view, id);
+  if (tasks.length === 0 || isStopped(spec)) return null;
+  const stack = stackOf(spec.Labels);
+  const command = composeCommand(stack, `start ${unscoped(stack, spec.Name)}`);
+  const what = isWhollyStopped(view, id)
+    ? spec.Name
+    : `${plural(tasks.length, "replica")} of ${spec.Name}`;
+  return {
+    kind: "tasks",
+    level: "note",
+    text: `A user has stopped ${what} with docker stop`,
+    detail: `To start it: ${command}`,
+    command,
+  };
 }
 
 /** Reports a paused update or an automatic rollback, until the next update. Manual rollbacks do not count. */
