@@ -42,6 +42,11 @@ export const PROJECT_MUTANTS: readonly Mutant[] = [
         from: 'if (isJob) return "once";',
         to: 'if (isJob || isCompose) return "once";',
       },
+      {
+        file: "src/model/service/role.ts",
+        from: 'if (task.status.state !== "complete") return false;',
+        to: "return false;",
+      },
     ],
   },
   {
