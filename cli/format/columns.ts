@@ -3,7 +3,7 @@ import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { addressesAt } from "../../src/model/service/options/publish-address.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { completePort, isHostPort, targetKey } from "../../src/model/service/service-port.ts";
-import { waitReason } from "../../src/model/state/wait-reasons.ts";
+import { isWait, waitReason } from "../../src/model/state/wait-reasons.ts";
 import type { ApiInfo, ApiNode, ApiService, ApiTask } from "../types.ts";
 import { ago, capitalize, replicasText, shortId } from "./human.ts";
 import type { Column } from "./list.ts";
@@ -183,7 +183,16 @@ export function taskColumns(options: TaskColumnOptions): readonly Column<NamedTa
       title: "ERROR",
       isLong: true,
       of: ({ task: { Status } }) => ((Status.Err ?? "") === "" ? "" : `"${Status.Err}"`),
+      inTable: ({ task }) => {
+        const text = task.Status.Err || routineWaitOf(task);
+        return text === "" ? "" : `"${text}"`;
+      },
     },
     { name: "Ports", title: "PORTS", of: ({ task }) => hostPorts(task) },
   ];
+}
+
+/** A routine wait is not an error, so only the task's message has it. Empty if there is none. */
+function routineWaitOf({ DesiredState, Status: { Message = "" } }: ApiTask): string {
+  return DesiredState === "ready" && isWait(Message) ? Message : "";
 }

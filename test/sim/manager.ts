@@ -28,6 +28,7 @@ import { ReplicatedStore } from "../../src/state/store.ts";
 import { NO_CATALOG, NO_CLUSTER_BACKUP } from "../support/no-bucket.ts";
 import { NO_ENGINE } from "../support/no-engine.ts";
 import type { SimDisk } from "./disk.ts";
+import { PlannerChecks } from "./planner-checks.ts";
 import type { SimProcess } from "./process.ts";
 import type { Silences } from "./silences.ts";
 import type { SimTransport } from "./transport.ts";
@@ -112,12 +113,13 @@ export class SimManager {
     const onBroken = (error: unknown): void =>
       witness.fail("no-broken-invariant", `leader ${this.raftId}: ${errorMessage(error)}`);
     const outside = deps.parts?.outside(store, deps.process) ?? NO_OUTSIDE;
+    const newPlanners = () => newLeaderPlanners(newDueTimesReader());
     this.#leadership = new Leadership(
       { nodeId },
       {
         store,
         raft,
-        planners: () => newLeaderPlanners(newDueTimesReader()),
+        planners: () => new PlannerChecks(newPlanners, witness).planners,
         clock,
         ids,
         logger,

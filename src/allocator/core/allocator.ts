@@ -23,7 +23,7 @@ import type {
 } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
-import { waitReason } from "../../model/state/wait-reasons.ts";
+import { PENDING_MESSAGE, waitReason } from "../../model/state/wait-reasons.ts";
 import { canonicalIp, familyOf } from "../../model/text/ip.ts";
 import { AddressBook } from "./address-book.ts";
 import { type FixedAddress, fixedMacs, fixedOf, fixedOn } from "./fixed-addresses.ts";
@@ -264,7 +264,7 @@ class TaskAllocator implements Planner {
       if (task.status.err === networks.message) return takenOver;
       return [...takenOver, statusChange(task, { timestampMs: nowMs, err: networks.message })];
     }
-    const message = "pending task scheduling";
+    const message = PENDING_MESSAGE;
     const admitted = statusChange(task, { state: "pending", timestampMs: nowMs, message, err: "" });
     if (networks.value.length === 0 || task.networks.length > 0) return [...takenOver, admitted];
     const hasInterimAddresses = hasLivePredecessor(view, task);

@@ -5,7 +5,10 @@ interface WaitReason {
   readonly text: string;
   readonly meaning: string;
   readonly remedy: string;
-  /** The wait is a normal step of a start, and not a problem. */
+  /**
+   * The wait is a normal step of a start. It is stored as the task's `message` instead of its `err`, in which
+   * managers and clients see a problem. Its text must have no values: only `err` is filtered by access.
+   */
   readonly isRoutine?: true;
 }
 
@@ -48,6 +51,12 @@ const WAIT_REASONS = {
     text: "no free published port in {range}",
     meaning: "All ports that the cluster can choose from are in use.",
     remedy: "Publish a port of your choice.",
+  },
+  container: {
+    text: "waits for the old task to release its container",
+    meaning: "The replica keeps its container, which is still stopping.",
+    remedy: "Let the program end at its stop signal, or shorten its grace period.",
+    isRoutine: true,
   },
   volumes: {
     text: "waits for an answer about its volumes from {nodes}",
@@ -152,6 +161,12 @@ const WAIT_REASONS = {
     meaning: "One of the two services has the label `swarmd.apart`.",
     remedy: "Use fewer replicas, add nodes, or add `:soft`.",
   },
+  node: {
+    text: "waits until its node takes new tasks",
+    meaning: "The task of a global service is prepared, but its node is paused, down or sick.",
+    remedy: "`docker node ls` and `swarmd status` show it.",
+    isRoutine: true,
+  },
   delay: {
     text: "waits for its restart delay",
     meaning: "The task before it has ended. The delay grows if tasks keep failing.",
@@ -228,15 +243,20 @@ type ValuesIn<Text extends string> = Text extends `${string}{${infer Name}}${inf
 type WaitCode = keyof Reasons;
 type ValuesOf<K extends WaitCode> = Readonly<Record<ValuesIn<Reasons[K]["text"]>, string | number>>;
 
+/** The codes of the texts that `isWait` recognizes. */
+type RecognizedCode = {
+  [K in WaitCode]: Reasons[K]["text"] extends `waits${string}` ? K : never;
+}[WaitCode];
+
 /** A reason with its values. */
 export interface Wait {
-  readonly code: WaitCode;
+  readonly code: RecognizedCode;
   readonly values: Readonly<Record<string, string | number>>;
   /** When to look again, even if the state has not changed. Infinity: never. */
   readonly wakeAtMs: number;
 }
 
-export function waitOf<K extends WaitCode>(
+export function waitOf<K extends RecognizedCode>(
   code: K,
   values: ValuesOf<K>,
   wakeAtMs = Infinity,
@@ -245,17 +265,29 @@ export function waitOf<K extends WaitCode>(
 }
 
 export function textOf({ code, values }: Wait): string {
+  return filled(code, values);
+}
+
+function filled(code: WaitCode, values: Wait["values"]): string {
   return WAIT_REASONS[code].text.replace(/\{(\w+)\}/g, (_, name: string) => String(values[name]));
 }
 
 /** The text of a reason, with these values. */
 export function waitReason<K extends WaitCode>(code: K, values: ValuesOf<K>): string {
-  return textOf(waitOf(code, values));
+  return filled(code, values);
 }
 
 export function isRoutine({ code }: Wait): boolean {
   return "isRoutine" in WAIT_REASONS[code];
 }
+
+/** Whether a task's message or error tells of a wait, and not of a step or a failure. */
+export function isWait(text: string): boolean {
+  return text.startsWith("waits");
+}
+
+/** The message of a task that the scheduler has not placed yet, as in swarm mode. */
+export const PENDING_MESSAGE = "pending task scheduling";
 
 /** Whether the text begins like this reason, up to its first value. */
 export function isWaitReason(reason: WaitCode, text: string): boolean {

@@ -8,7 +8,7 @@ import type { ClientWait } from "../../model/state/client-wait.ts";
 import { isUnder } from "../../model/state/conditions.ts";
 import { newTask } from "../../model/state/new-task.ts";
 import { earliest, type Plan, type PlanContext, type PlanNote } from "../../model/state/planner.ts";
-import { type Service, specRowId, type Task } from "../../model/state/rows.ts";
+import { type Service, specRowId, type Task, type TaskStatus } from "../../model/state/rows.ts";
 import type { SiteCheck } from "../../model/state/site-check.ts";
 import { asYoungest, compareByAge } from "../../model/state/task-age.ts";
 import {
@@ -91,7 +91,8 @@ export class ServiceDraft {
   readonly #changed = new Map<string, Task>();
   readonly #specRows: Change[] = [];
   readonly #notes: PlanNote[] = [];
-  readonly #reasons: Change[] = [];
+  /** By task id. */
+  readonly #reasons = new Map<string, TaskStatus>();
   readonly #slots = new Map<string, Slot>();
   /** Tasks of earlier executions of a job. */
   readonly earlier: readonly Task[];
@@ -209,6 +210,8 @@ export class ServiceDraft {
     const current = this.#changed.get(task.id) ?? this.#original(task.id);
     assert(current !== undefined, `task ${task.id} is not of service ${this.#service.id}`);
     if (compareTaskStates(desiredState, current.desiredState) <= 0) return;
+    // The wait that an earlier stage has explained is over.
+    if (current.desiredState === "ready") this.#reasons.delete(task.id);
     // A task that this plan has created and now ends is never stored.
     if (isWanted(desiredState) || this.#original(task.id) !== undefined) {
       this.#put({ ...current, desiredState });
@@ -258,10 +261,10 @@ export class ServiceDraft {
   }
 
   /** Writes the reason for a wait to the task's status. */
-  explain({ id, status }: Task, err: string): void {
-    if (status.err === err) return;
-    const now = { ...status, timestampMs: this.nowMs, err };
-    this.#reasons.push({ op: "taskStatus", id, status: now });
+  explain({ id, status }: Task, err: string, message = status.message): void {
+    const timestampMs = status.err === err ? status.timestampMs : this.nowMs;
+    if (status.err === err && status.message === message) this.#reasons.delete(id);
+    else this.#reasons.set(id, { ...status, timestampMs, err, message });
   }
 
   /**
@@ -312,7 +315,7 @@ export class ServiceDraft {
         changes.push({ op: "patch", table: "tasks", id, fields, ...versionCheck });
       }
     }
-    changes.push(...this.#reasons);
+    for (const [id, status] of this.#reasons) changes.push({ op: "taskStatus", id, status });
     return { changes, wakeAtMs: this.#wakeAtMs, notes: this.#notes };
   }
 

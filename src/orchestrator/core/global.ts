@@ -6,6 +6,7 @@ import { keepsTasks } from "./nodes.ts";
 import { removeSlot } from "./replicated.ts";
 import { createInSlot, planRestarts } from "./restart.ts";
 import { isExhausted } from "./restart-policy.ts";
+import { planPromotions } from "./start-gate.ts";
 
 /** Keeps one task on every suitable node. Returns the slots that an update may change. */
 export function planGlobal(draft: ServiceDraft): ReadonlySet<string> {
@@ -42,4 +43,5 @@ function stopOnNode(draft: ServiceDraft, nodeId: string, use: NodeUse): void {
   for (const task of wantedOf(draft.slot(nodeId))) {
     if (use === "stop" || isTerminal(task.status.state)) draft.setDesired(task, "shutdown");
   }
+  planPromotions(draft, nodeId, "running");
 }

@@ -6,6 +6,7 @@ import { nodesOfGlobal } from "./global-nodes.ts";
 import { type JobOutcome, jobSize, stateOf } from "./job-outcome.ts";
 import { MAX_NEW_TASKS_PER_PLAN } from "./replicated.ts";
 import { createInSlot, planRestarts } from "./restart.ts";
+import { planPromotions } from "./start-gate.ts";
 
 /**
  * Plans jobs, whose tasks run until they complete, and the runs of services on a schedule. Each execution of
@@ -96,6 +97,7 @@ export function planGlobalJob(draft: ServiceDraft): JobOutcome {
   // `eligible` nodes may get a new task. `keeping` nodes, such as paused ones, only keep the task they have.
   const { eligible, keeping } = nodesOfGlobal(draft);
   for (const slot of draft.slots()) {
+    if (keeping.has(slot.nodeId)) planPromotions(draft, slot.key, "complete");
     if (eligible.has(slot.nodeId) || keeping.has(slot.nodeId)) continue;
     for (const task of wantedOf(slot)) {
       if (task.status.state !== "complete") draft.setDesired(task, "shutdown");

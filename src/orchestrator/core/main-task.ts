@@ -3,7 +3,7 @@ import { taskToJoin } from "../../model/service/joined-task.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { occupiesNode } from "../../model/state/serving.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { mainWait, textOf } from "../../model/state/wait-reasons.ts";
+import { mainWait, PENDING_MESSAGE, textOf } from "../../model/state/wait-reasons.ts";
 
 /** The node to which a main task is assigned. Null while it has none. */
 export function mainTaskNode(main: Task | undefined): string | null {
@@ -19,7 +19,7 @@ export function besideMain(view: StateView, task: Task): Task {
   if (main === undefined) return task;
   const nodeId = mainTaskNode(main);
   const err = nodeId === null ? textOf(mainWait(main)) : "";
-  const status = { ...task.status, state: "pending", message: "pending task scheduling" } as const;
+  const status = { ...task.status, state: "pending", message: PENDING_MESSAGE } as const;
   return { ...task, nodeId: nodeId ?? "", status: { ...status, err } };
 }
 

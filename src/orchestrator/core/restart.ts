@@ -5,7 +5,6 @@ import { occupiesNode } from "../../model/state/serving.ts";
 import { compareByAge } from "../../model/state/task-age.ts";
 import { isTerminal, wasInterrupted, withReason } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { isRoutine, textOf } from "../../model/state/wait-reasons.ts";
 import { holdOnTask } from "../../model/volumes/holds.ts";
 import { interruptingMove } from "../../model/volumes/moves.ts";
 import { answersToAwait, isReturning } from "./awaited-answers.ts";
@@ -20,7 +19,7 @@ import { failuresInARow, mayStart, restartDelayMs, startsAtMs } from "./restart-
 import { shouldRestart } from "./restart-policy.ts";
 import { mustLeaveSickHost } from "./sick-hosts.ts";
 import { homeOf, keptHomeOf, volumesOfNext } from "./slot-home.ts";
-import { whyNotStart } from "./start-gate.ts";
+import { planPromotions, promote, type RunState } from "./start-gate.ts";
 import { outlastsDrain, stopsLater } from "./stop-order.ts";
 
 /**
@@ -41,9 +40,6 @@ import { outlastsDrain, stopsLater } from "./stop-order.ts";
  * if another node has room. This is the time between two searches for such a node.
  */
 const FREE_PLACE_POLL_MS = 5_000;
-
-/** Desired state of a started task: tasks of jobs complete, others run. */
-export type RunState = "running" | "complete";
 
 /** The slot of a new task, with its counts of consecutive failures and lost hosts. */
 interface NewInSlot {
@@ -319,26 +315,6 @@ function hasNewer(draft: ServiceDraft, slot: Slot, task: Task): boolean {
   return replacementsOf(draft, task, slot).some(
     other => compareByAge(task, other) < 0 || isWaiting(other),
   );
-}
-
-/** Starts those prepared tasks of the slot that need not wait any more. */
-export function planPromotions(draft: ServiceDraft, key: string, run: RunState): void {
-  for (const task of wantedOf(draft.slot(key))) {
-    if (task.desiredState !== "ready" || isTerminal(task.status.state)) continue;
-    promote(draft, task, run);
-  }
-}
-
-/** Lets a prepared task start, or else records why it waits. */
-function promote(draft: ServiceDraft, task: Task, run: RunState): void {
-  const wait = whyNotStart(draft, task);
-  if (wait === null) {
-    draft.setDesired(task, run);
-    return;
-  }
-  draft.wakeAt(wait.wakeAtMs);
-  // Until the task is prepared, its status belongs to the allocator, the scheduler and its node.
-  if (task.status.state === "ready" && !isRoutine(wait)) draft.explain(task, textOf(wait));
 }
 
 /** Whether the service fixes an address of its task. */

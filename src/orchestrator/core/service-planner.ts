@@ -24,7 +24,6 @@ import { endEarlierRuns, planGlobalJob, planReplicatedJob, planScheduledRun } fr
 import { planMembers, removableNow } from "./members.ts";
 import { mayRun } from "./nodes.ts";
 import { orderKeysOf } from "./order-keys.ts";
-import { preparesFirst } from "./policy.ts";
 import { cancelFailedMoves, startRelocations } from "./relocation.ts";
 import { hasStoppedContainers, planReplicas } from "./replicated.ts";
 import { outdatedNewTasks, withRunningSpec } from "./start-order-planner.ts";
@@ -111,7 +110,7 @@ function planRemoval(view: StateView, service: Service): Plan {
 
 function keysOf(event: RowEvent, view: StateView): Iterable<string> {
   if (event.table === "services")
-    return [event.id, ...usersOfAddedVolumes(event.before, event.after, view)];
+    return [event.id, ...sharersOfVolumes(event.before, event.after, view)];
   if (event.table === "tasks") return keysOfTask(event.before, event.after, view);
   if (event.table === "nodes") return keysOfNode(event.id, event.before, event.after, view);
   if (event.table === "volumes") {
@@ -130,17 +129,17 @@ function keysOf(event: RowEvent, view: StateView): Iterable<string> {
 }
 
 /**
- * The ids of the services that use a volume which this change adds to the service. They may have been
- * waiting for its tasks as former writers (handover.ts).
+ * The ids of the services that share a volume with a changed one. Its spec decides whether its tasks are
+ * former writers (handover.ts), and whether the others keep the volume by default.
  */
-function usersOfAddedVolumes(
+function sharersOfVolumes(
   before: Service | null,
   after: Service | null,
   view: StateView,
 ): readonly string[] {
-  if (before === null || after === null || before.spec === after.spec) return [];
-  const added = [...mountedNames(after).keys()].filter(name => !mountedNames(before).has(name));
-  return servicesOfVolumes(view, added);
+  if (before?.spec === after?.spec) return [];
+  const names = [before, after].flatMap(row => (row === null ? [] : [...mountedNames(row).keys()]));
+  return servicesOfVolumes(view, [...new Set(names)]);
 }
 
 /** The services to plan after a change of a task: its own, and those that may wait for its volumes. */
@@ -157,6 +156,8 @@ function changesPlan(before: Task, after: Task, view: StateView): boolean {
   // While new connections to the service are held back (`clientWait`), any report of the running task may say
   // that it now listens on its ports, which ends that wait.
   if (after.clientWait && after.status.state === "running") return true;
+  // A prepared task lets its predecessor stop. And each report of its node erases the reason why it waits.
+  if (after.desiredState === "ready" && after.status.state === "ready") return true;
   const isAsBefore =
     before.status.state === after.status.state && before.status.health === after.status.health;
   return (
@@ -187,16 +188,9 @@ const STATEFUL_MILESTONES: readonly TaskState[] = ["assigned", "ready", "running
 
 /** Whether the task's new state can change a decision of this planner. */
 function isMilestone(task: Task, view: StateView): boolean {
-  const { status, desiredState, serviceId, stateful, requiredVolumes } = task;
+  const { status, serviceId, stateful } = task;
   if (stateful === true && STATEFUL_MILESTONES.includes(status.state)) return true;
   const service = view.table("services").get(serviceId);
-  // A prepared task lets its predecessor stop, or needs a message that says what it waits for.
-  if (status.state === "ready" && desiredState === "ready") {
-    const hasDependencies = readService(service?.spec).startsAfter.length > 0;
-    const mayWait =
-      requiredVolumes !== undefined || view.table("moves").size > 0 || hasDependencies;
-    return mayWait || (service !== undefined && preparesFirst(service));
-  }
   if (status.state !== "running") return isTerminal(status.state);
   return service !== undefined && waitsForRunning(service);
 }

@@ -3,12 +3,20 @@ import { containerHolder } from "../../model/service/kept-containers.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { mayOverlap } from "../../model/service/relocation.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
-import { compareTaskStates } from "../../model/state/task-state.ts";
+import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { mainWait, type Wait, waitOf } from "../../model/state/wait-reasons.ts";
+import {
+  isRoutine,
+  isWait,
+  mainWait,
+  textOf,
+  type Wait,
+  waitOf,
+} from "../../model/state/wait-reasons.ts";
 import { dependencyWait } from "./dependency-wait.ts";
 import { type ServiceDraft, slotKey, wantedOf } from "./draft.ts";
-import { isAway, isUp } from "./nodes.ts";
+import { runsGlobal } from "./global-nodes.ts";
+import { isAway, isUp, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import { mayStart, startsAtMs } from "./restart-delay.ts";
 import { isExhausted } from "./restart-policy.ts";
@@ -32,6 +40,7 @@ interface Start {
 
 /** The first rule that objects gives the reason. A task starts only if none does. */
 const RULES: readonly ((start: Start) => Wait | null)[] = [
+  nodeOfGlobal,
   restartDelay,
   preparation,
   formerWriter,
@@ -42,8 +51,33 @@ const RULES: readonly ((start: Start) => Wait | null)[] = [
   previousReplica,
 ];
 
+/** Desired state of a started task: tasks of jobs complete, others run. */
+export type RunState = "running" | "complete";
+
+/** Starts those prepared tasks of the slot that need not wait any more. */
+export function planPromotions(draft: ServiceDraft, key: string, run: RunState): void {
+  for (const task of wantedOf(draft.slot(key))) {
+    if (task.desiredState === "ready" && !isTerminal(task.status.state)) promote(draft, task, run);
+  }
+}
+
+/** Lets a prepared task start, or else records why it waits. */
+export function promote(draft: ServiceDraft, task: Task, run: RunState): void {
+  const wait = whyNotStart(draft, task);
+  if (wait === null) {
+    draft.setDesired(task, run);
+    return;
+  }
+  draft.wakeAt(wait.wakeAtMs);
+  const { state, err, message } = task.status;
+  // Until the task is prepared, others write its status. After that, an error of its node comes first.
+  if (state !== "ready" || (err !== "" && !isWait(err))) return;
+  if (isRoutine(wait)) draft.explain(task, "", textOf(wait));
+  else draft.explain(task, textOf(wait), isWait(message) ? "prepared" : message);
+}
+
 /** Why the prepared task must not start yet, in the state that the draft has planned. Null if it may. */
-export function whyNotStart(draft: ServiceDraft, task: Task): Wait | null {
+function whyNotStart(draft: ServiceDraft, task: Task): Wait | null {
   const { view, service, nowMs } = draft;
   const key = slotKey(task, draft.kind);
   const start = { draft, view, service, nowMs, task, key, tasks: draft.slot(key)?.tasks ?? [] };
@@ -52,6 +86,13 @@ export function whyNotStart(draft: ServiceDraft, task: Task): Wait | null {
     if (wait !== null) return wait;
   }
   return null;
+}
+
+/** The tasks of other services are replaced if their node is lost, and may start on one that is paused. */
+function nodeOfGlobal({ draft, view, service, key }: Start): Wait | null {
+  const node = draft.kind === "node" ? nodeOf(view, key) : undefined;
+  const { meets } = readService(service.spec).placement;
+  return node === undefined || runsGlobal(view, meets, node) ? null : waitOf("node", {});
 }
 
 function restartDelay({ view, task, tasks, nowMs }: Start): Wait | null {

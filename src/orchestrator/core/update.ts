@@ -33,10 +33,11 @@ import { isScalingDown, nextToUpdate } from "./members.ts";
 import { isAway, isUp, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
 import { staysBesideSuccessor } from "./relocation.ts";
-import { createInSlot, planPromotions } from "./restart.ts";
+import { createInSlot } from "./restart.ts";
 import { isExhausted } from "./restart-policy.ts";
 import { awaitsRecovery } from "./sick-hosts.ts";
 import { homeOf, keptHomeOf } from "./slot-home.ts";
+import { planPromotions } from "./start-gate.ts";
 import { taskProblemText } from "./task-words.ts";
 import { bySettling, measureProgress, type Progress, type SlotResult } from "./update-progress.ts";
 

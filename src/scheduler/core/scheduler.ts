@@ -14,6 +14,7 @@ import type {
 import { EMPTY_PLAN, earliest } from "../../model/state/planner.ts";
 import type { Task, TaskStatus } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
+import { PENDING_MESSAGE, waitReason } from "../../model/state/wait-reasons.ts";
 import { holdOnTask } from "../../model/volumes/holds.ts";
 import { delayingRestore } from "../../model/volumes/moves.ts";
 import { awaitsContainer, chooseContainer, nodeOfContainer } from "./adoption.ts";
@@ -326,9 +327,7 @@ class Pass {
     const group: TaskGroup = { serviceId, demand, lastResorts: last, avoided, affinity };
     const reusesContainers = readService(spec).keepsContainer;
     const placeable = (tasks: Tasks): Tasks =>
-      reusesContainers
-        ? new Set([...tasks].filter(task => !awaitsContainer(this.#view, task)))
-        : tasks;
+      reusesContainers ? this.#holdForContainers(tasks) : tasks;
     // These tasks may be tied to the node with their data, or have to wait until that data is usable.
     const isPlacedByData =
       first.stateful === true ||
@@ -345,6 +344,18 @@ class Pass {
     const others =
       reusesContainers && !this.#unfinished ? this.#planByContainer(group, placeable(free)) : free;
     if (!this.#unfinished) this.#planGroup(group, others);
+  }
+
+  /** Writes the reason to the tasks that wait for the containers of their predecessors. Returns the others. */
+  #holdForContainers(tasks: Tasks): Tasks {
+    const others = new Set<Task>();
+    const message = waitReason("container", {});
+    for (const task of tasks) {
+      if (!awaitsContainer(this.#view, task)) others.add(task);
+      else if (task.status.message !== message && this.#changesLeft > 0)
+        this.changes.push(patchOf("tasks", task, { status: { ...task.status, message, err: "" } }));
+    }
+    return others;
   }
 
   /** Assigns tasks to the nodes of their stopped containers. Returns the tasks that need another node. */
@@ -527,7 +538,12 @@ class Pass {
       this.#refreshAtMs = earliest(this.#refreshAtMs, refreshAtMs);
       return;
     }
-    const status: TaskStatus = { ...task.status, timestampMs: this.#nowMs, err };
+    const status: TaskStatus = {
+      ...task.status,
+      timestampMs: this.#nowMs,
+      message: PENDING_MESSAGE,
+      err,
+    };
     this.changes.push(patchOf("tasks", task, { status, obstacle: blocker }));
     this.notes.push({ kind: "task", id: task.id, text: err });
   }

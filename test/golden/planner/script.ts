@@ -22,6 +22,7 @@ import {
   isWanted,
   TASK_STATES,
 } from "../../../src/model/state/task-state.ts";
+import { isWait } from "../../../src/model/state/wait-reasons.ts";
 import { companionPlanner } from "../../../src/orchestrator/core/companions.ts";
 import { constraintEnforcer } from "../../../src/orchestrator/core/constraint-enforcer.ts";
 import { newCronPlanner } from "../../../src/orchestrator/core/cron-planner.ts";
@@ -342,7 +343,8 @@ class PlannerScript {
 
   #describe(change: Change): string {
     if (change.op === "taskStatus") {
-      const why = change.status.err === "" ? "" : ` (${change.status.err})`;
+      const { err, message } = change.status;
+      const why = err !== "" ? ` (${err})` : isWait(message) ? ` and ${message}` : "";
       return `${this.#nameOf(change.id)} is ${change.status.state}${why}`;
     }
     if (change.op === "create" && change.table === "tasks") {

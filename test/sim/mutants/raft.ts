@@ -12,6 +12,7 @@ const PROPOSALS = "src/raft/driver/proposals.ts";
 const PENDING = "src/raft/driver/pending.ts";
 const START = "src/raft/driver/start.ts";
 const STORE = "src/state/store.ts";
+const GATE = "src/orchestrator/core/start-gate.ts";
 const CRON = "src/orchestrator/core/cron-planner.ts";
 const ADDRESSES = "src/allocator/core/address-book.ts";
 
@@ -330,6 +331,24 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
         file: "src/allocator/core/allocator.ts",
         from: "isHeldBack(service, task) ? [] : this.#admit",
         to: "this.#admit",
+      },
+    ],
+  },
+  {
+    name: "silent-wait",
+    what: "a prepared task does not say that it waits for its delay or for the old task",
+    foundBy: 1,
+    edits: [{ file: GATE, from: 'draft.explain(task, "", textOf(wait));', to: "return;" }],
+  },
+  {
+    name: "reason-flips",
+    what: "each plan changes the reason why a task waits",
+    foundBy: 1,
+    edits: [
+      {
+        file: GATE,
+        from: 'draft.explain(task, "", textOf(wait));',
+        to: 'draft.explain(task, "", message === textOf(wait) ? "waits" : textOf(wait));',
       },
     ],
   },

@@ -18,13 +18,13 @@ async function run(socket: string, columns: number | null, ...args: string[]): P
   });
 }
 
-const daemonOf = (t: Test, err: string) => {
-  const Status = { State: "pending", Err: err, Timestamp: "1970-01-01T00:00:00Z" };
+const daemonOf = (t: Test, err: string, Message = "", DesiredState = "running") => {
+  const Status = { State: "pending", Err: err, Message, Timestamp: "1970-01-01T00:00:00Z" };
   const task = (ID: string, CreatedAt: string) => ({
     ID,
     ServiceID: "s1",
     Slot: 1,
-    DesiredState: "running",
+    DesiredState,
     CreatedAt,
     Status,
     Spec: { ContainerSpec: { Image: "app:1" } },
@@ -64,6 +64,16 @@ t.test("a pipe gets each row in one line, with the whole reason", async t => {
   t.match(JSON.parse(own), { ID: "n1", Self: true });
   const [task = ""] = (await run(socket, null, "ps", "--json")).out.split("\n");
   t.match(JSON.parse(task), { Name: "web.1", Error: `"${reason}"` });
+});
+
+t.test("the table of tasks shows a routine wait, which is not an error for scripts", async t => {
+  const wait = "waits for its restart delay";
+  const ps = async (message: string, desired: string, ...args: string[]): Promise<string> =>
+    (await run((await daemonOf(t, "", message, desired)).socket, null, "ps", ...args)).out;
+  t.match(await ps(wait, "ready"), `"${wait}"`);
+  t.equal(await ps(wait, "ready", "--format", "{{.Error}}"), "\n\n");
+  t.notMatch(await ps(wait, "shutdown"), wait);
+  t.notMatch(await ps("pending task scheduling", "ready"), "scheduling");
 });
 
 t.test("a terminal shows the whole reason", async t => {

@@ -67,7 +67,12 @@ t.test("a restart is not delayed if the clock is set back between plan and commi
   const ids = new RngIdSource(new SeededRng(1));
   const now = { nowMs: clock.nowMs(), ids };
   const early = servicePlanner.plan(store.view, "s1", now);
-  t.strictSame(early.changes, [], "nothing changes while the restart delay runs");
+  const status = aStatus("ready", { message: "waits for its restart delay" });
+  t.strictSame(
+    early.changes,
+    [{ op: "taskStatus", id: "t1", status }],
+    "the task only gets its reason while the restart delay runs",
+  );
   t.equal(early.wakeAtMs, clock.nowMs() + 5_000);
   store.put(
     ...servicePlanner.plan(store.view, "s1", { ...now, nowMs: early.wakeAtMs ?? 0 }).changes,

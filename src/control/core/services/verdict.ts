@@ -22,6 +22,7 @@ import { isServing, isShuttingDown, isSilent } from "../../../model/state/servin
 import { isTerminal, isWanted, ranMs } from "../../../model/state/task-state.ts";
 import { updateText } from "../../../model/state/update-text.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
+import { isWait } from "../../../model/state/wait-reasons.ts";
 import { duration } from "../../../model/text/durations.ts";
 import { failedInitOf, failedInitText } from "../../../model/volumes/failed-init.ts";
 import { waitText } from "../../../orchestrator/core/dependency-wait.ts";
@@ -333,6 +334,7 @@ function withStartDeadline(
   const awaitsHealthCheck = readService(service.spec).isCompose && late.status.pid > 0;
   let { reason } = judgment;
   if (taskWithError) reason += ` (${taskProblemText(view, taskWithError)})`;
+  else if (isWait(late.status.message)) reason += ` (${late.status.message})`;
   else if (awaitsHealthCheck) reason += " (waits for its health check)";
   const sinceMs = draft.deadlineFromMs([
     late.createdAtMs,
