@@ -3,6 +3,7 @@ import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { addressesAt } from "../../src/model/service/options/publish-address.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { completePort, isHostPort, targetKey } from "../../src/model/service/service-port.ts";
+import { type DesiredState, isWanted } from "../../src/model/state/task-state.ts";
 import { isWait, waitReason } from "../../src/model/state/wait-reasons.ts";
 import type { ApiInfo, ApiNode, ApiService, ApiTask } from "../types.ts";
 import { ago, capitalize, replicasText, shortId } from "./human.ts";
@@ -194,5 +195,5 @@ export function taskColumns(options: TaskColumnOptions): readonly Column<NamedTa
 
 /** A routine wait is not an error, so only the task's message has it. Empty if there is none. */
 function routineWaitOf({ DesiredState, Status: { Message = "" } }: ApiTask): string {
-  return DesiredState === "ready" && isWait(Message) ? Message : "";
+  return isWanted(DesiredState as DesiredState) && isWait(Message) ? Message : "";
 }

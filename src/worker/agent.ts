@@ -19,6 +19,7 @@ import { isOverlayChange } from "../model/state/overlay.ts";
 import type { NodeDescription, Task } from "../model/state/rows.ts";
 import type { SiteAnswers } from "../model/state/site-check.ts";
 import { compareTaskStates } from "../model/state/task-state.ts";
+import { waitReason } from "../model/state/wait-reasons.ts";
 import { ContainerAudit } from "./container-audit.ts";
 import { ContainerNamer } from "./container-namer.ts";
 import { ABSENT_CONTAINER, type FoundContainer } from "./core/container-view.ts";
@@ -522,9 +523,9 @@ export class Agent implements AgentPort {
   #checkReuse({ id, adopts }: Task): void {
     if (adopts === undefined && !this.#runners.get(id)?.record.status.isStoppedByHand) return;
     if (!this.#audit.isConfirmed)
-      throw new SwarmError("unavailable", "the managers have not confirmed the task yet");
+      throw new SwarmError("unavailable", waitReason("unconfirmed", {}));
     if (adopts !== undefined && this.#shared.isOccupied(id, adopts.creatorId))
-      throw new SwarmError("unavailable", "the previous task still runs in the container");
+      throw new SwarmError("unavailable", waitReason("occupied", {}));
   }
 
   /**

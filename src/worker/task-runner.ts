@@ -531,10 +531,9 @@ export class TaskRunner implements Partner {
     const container = this.#deps.shared.hasPassedOn(this)
       ? ABSENT_CONTAINER
       : this.#health.applyTo(this.#container);
-    // A task must not start while a dropped task with the same volume still runs.
-    const isHeldBack = !isEndingGoal(goal) && this.#deps.formerWriters.holds(this);
     return {
-      goal: isHeldBack ? "ready" : goal,
+      goal,
+      awaitsDropped: !isEndingGoal(goal) && this.#deps.formerWriters.holds(this),
       status,
       container,
       addresses: assigned.task.networks

@@ -206,6 +206,23 @@ const WAIT_REASONS = {
     meaning: "The volume has passed from that service to this one, as by a rename.",
     remedy: "None, unless the update of that service is paused: then fix or remove it.",
   },
+  unconfirmed: {
+    text: "the managers have not confirmed the task yet",
+    meaning:
+      "swarmd has just started on the node, whose records may be outdated after a power cut.",
+    remedy: "Let the node reach a manager.",
+  },
+  occupied: {
+    text: "the previous task still runs in the container",
+    meaning: "The node has not stopped the container that the replica keeps.",
+    remedy: "None: the wait ends by itself.",
+  },
+  dropped: {
+    text: "waits for the stop of a task that was given up, and has its volume",
+    meaning: "The node was down when that task had to end, and stops it now.",
+    remedy: "None: the wait ends by itself.",
+    isRoutine: true,
+  },
   rival: {
     text: "waits for the stop of container {container}, which writes to volume {volume}",
     meaning: "It is an old container of this service, or a second database server.",

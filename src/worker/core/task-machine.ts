@@ -87,6 +87,8 @@ export interface MachineInput {
   readonly failedHook?: string | null;
   /** A failing health check makes the task not ready, and does not stop it. */
   readonly keepsUnhealthy?: boolean;
+  /** A dropped task with the same volume still runs, so this one must not start. */
+  readonly awaitsDropped?: boolean;
   readonly stopReason: StopReason | null;
   readonly failure: StepFailure | null;
   /** The last error, once steps have been failing for some time. Otherwise null. */
@@ -343,6 +345,10 @@ function whenReady(input: MachineInput): Decision {
   if (container.phase === "removing") return awaitRemoval(input);
   if (container.phase === "absent") return create(input);
   if (goal === "ready") return WAIT;
+  if (input.awaitsDropped) {
+    const message = waitReason("dropped", {});
+    return input.status.message === message ? WAIT : report(input, { message });
+  }
   return report(input, {
     state: "starting",
     message: "starting",

@@ -88,6 +88,16 @@ function failed(step: StepKind, kind: StepFailure["kind"], message = "boom"): St
   return { step, kind, message };
 }
 
+t.test("a task says that it waits for a dropped one with its volume", async t => {
+  const message = "waits for the stop of a task that was given up, and has its volume";
+  const held = given({ state: "ready", container: CREATED, more: { awaitsDropped: true } });
+  t.equal(show(decide(held)), `-> ready: ${message}`);
+  t.equal(show(decide({ ...held, goal: "ready" })), "wait", "until then, the leader tells why");
+  const reported = { ...held, status: { ...held.status, message } };
+  t.equal(show(decide(reported)), "wait");
+  t.equal(show(decide({ ...reported, awaitsDropped: false })), "-> starting: starting");
+});
+
 t.test("a paused container is not replaced, and is watched until its next check", async t => {
   const unsure: ContainerView = { ...RUNNING, health: "unsure" };
   for (const state of ["starting", "running"] as const) {
