@@ -45,7 +45,7 @@ function formerPorts(tasks: readonly Task[]): readonly number[] {
   });
 }
 
-/** Whether a `compose up` that is still being judged has made the task. A rollback must not fail by a hook. */
+/** Whether a `compose up` that is still being judged has made the task. No hook may fail a rollback. */
 function isOfNewRelease(view: StateView, { spec, specVersion }: Service, task: Task): boolean {
   const last = releasesOf(view, stackOf(spec.Labels)).at(-1);
   if (last?.state !== "deploying" || last.origin !== "compose up") return false;

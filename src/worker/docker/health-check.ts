@@ -12,14 +12,19 @@ const CHECK_TIMEOUT_MS = 30_000;
 
 /**
  * The entrypoint of a database fills a new volume with a temporary server, which passes checks such as
- * `pg_isready`. That server listens on no port that other containers can reach.
+ * `pg_isready`. That server listens on no port that other containers can reach. In the host's network,
+ * its ports cannot be told from those of other programs.
  */
-async function mayBeInitializing({ State, Config, Mounts = [] }: InspectAnswer): Promise<boolean> {
+async function mayBeInitializing(container: InspectAnswer): Promise<boolean> {
+  const { State, Config, HostConfig, Mounts = [] } = container;
   const hasData = Mounts.some(({ Type, RW }) => Type !== "tmpfs" && RW);
   const isServer =
     Object.keys(Config.ExposedPorts ?? {}).some(port => port.endsWith("/tcp")) ||
     Mounts.some(({ Destination = "" }) => isDatabaseDirectory(Destination));
-  return hasData && isServer && (await listeningPorts(State.Pid, "tcp")).length === 0;
+  if (!hasData || !isServer) return false;
+  return (
+    HostConfig?.NetworkMode === "host" || (await listeningPorts(State.Pid, "tcp")).length === 0
+  );
 }
 
 /**
