@@ -125,6 +125,15 @@ export function startDependencies(view: StateView, service: Named): readonly Fou
   );
 }
 
+/** The jobs that are the `pre_start` hooks of the service, the last one first. */
+export function preStartHooks(view: StateView, service: Named): readonly Service[] {
+  if (readService(service.spec).startsAfter.length === 0) return [];
+  const isHook = ({ spec }: Named): boolean => readService(spec).preStartOf === service.spec.Name;
+  return dependenciesThrough(view, service, isHook)
+    .map(found => found.service)
+    .filter(isHook);
+}
+
 /** The direct dependencies, and those of each dependency that passes `isFollowed`. Empty in a cycle. */
 function dependenciesThrough(
   view: StateView,

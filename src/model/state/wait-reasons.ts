@@ -223,6 +223,24 @@ const WAIT_REASONS = {
     remedy: "None: the wait ends by itself.",
     isRoutine: true,
   },
+  hook: {
+    text: "waits for the end of its hook {hook}",
+    meaning:
+      "The service is stopped, because it shares a writable mount with its `pre_start` hook.",
+    remedy: "None: the wait ends with the hook, also if that fails.",
+  },
+  hooked: {
+    text: "waits for the containers of {service} to stop",
+    meaning: "The job is a `pre_start` hook, and shares a writable mount with that service.",
+    remedy: "None: the wait ends by itself.",
+    isRoutine: true,
+  },
+  outdated: {
+    text: "waits for the update to replace it",
+    meaning: "A `pre_start` hook has prepared its files for the new version.",
+    remedy: "None: the wait ends with the update, also if that fails.",
+    isRoutine: true,
+  },
   rival: {
     text: "waits for the stop of container {container}, which writes to volume {volume}",
     meaning: "It is an old container of this service, or a second database server.",

@@ -15,6 +15,7 @@ import { FreePlaces, isUnplaced } from "./free-places.ts";
 import { backoffAfterLoss, hostLosses } from "./host-loss.ts";
 import { isAway, isGone, isUp, keepsTasks, mayComeBack, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
+import { yieldsToHook } from "./pre-start.ts";
 import { failuresInARow, mayStart, restartDelayMs, startsAtMs } from "./restart-delay.ts";
 import { shouldRestart } from "./restart-policy.ts";
 import { mustLeaveSickHost } from "./sick-hosts.ts";
@@ -166,7 +167,8 @@ function replacementsOf(draft: ServiceDraft, task: Task, slot: Slot): readonly T
 }
 
 /**
- * Whether the task must be replaced because its data is being moved or chosen, or its slot has a new home.
+ * Whether the task must be replaced because its data is being moved, chosen or rewritten by a hook, or its
+ * slot has a new home.
  */
 function mustRestartForData(draft: ServiceDraft, task: Task): boolean {
   // A companion ends with its main task.
@@ -182,6 +184,7 @@ function mustRestartForData(draft: ServiceDraft, task: Task): boolean {
     // A hold forbids the use of a volume that may have the wrong data.
     if (holdOnTask(draft.view, task, isWaitingJob ? "start" : "run", task.nodeId)) return true;
   }
+  if (yieldsToHook(draft, task)) return true;
   // A desired state never goes back to "ready", so a job that must now wait needs a new task.
   const awaitsStart = task.desiredState === "complete" && !mayHaveStarted(task);
   if (awaitsStart && dependencyWait(draft, "move") !== null) return true;

@@ -24,6 +24,7 @@ import { endEarlierRuns, planGlobalJob, planReplicatedJob, planScheduledRun } fr
 import { planMembers, removableNow } from "./members.ts";
 import { mayRun } from "./nodes.ts";
 import { orderKeysOf } from "./order-keys.ts";
+import { hookKeysOf } from "./pre-start.ts";
 import { cancelFailedMoves, startRelocations } from "./relocation.ts";
 import { hasStoppedContainers, planReplicas } from "./replicated.ts";
 import { outdatedNewTasks, withRunningSpec } from "./start-order-planner.ts";
@@ -37,7 +38,11 @@ import { planUpdate } from "./update.ts";
 export const servicePlanner: Planner = {
   name: "services",
   keysAreIndependent: true,
-  keysOf: (event, view) => [...keysOf(event, view), ...orderKeysOf(event, view)],
+  keysOf: (event, view) => [
+    ...keysOf(event, view),
+    ...orderKeysOf(event, view),
+    ...hookKeysOf(event, view),
+  ],
   allKeys: view => [...view.table("services").all()].map(service => service.id),
   plan: planService,
 };

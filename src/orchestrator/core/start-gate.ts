@@ -18,6 +18,7 @@ import { type ServiceDraft, slotKey, wantedOf } from "./draft.ts";
 import { runsGlobal } from "./global-nodes.ts";
 import { isAway, isUp, nodeOf } from "./nodes.ts";
 import { updatePolicyOf } from "./policy.ts";
+import { waitAsHook, waitForHooks } from "./pre-start.ts";
 import { mayStart, startsAtMs } from "./restart-delay.ts";
 import { isExhausted } from "./restart-policy.ts";
 import { isStarted } from "./slot-home.ts";
@@ -46,6 +47,7 @@ const RULES: readonly ((start: Start) => Wait | null)[] = [
   formerWriter,
   dependencies,
   predecessor,
+  hooks,
   client,
   mainTask,
   previousReplica,
@@ -138,6 +140,11 @@ function predecessor({ draft, view, service, key }: Start): Wait | null {
   };
   const isOccupied = draft.isEnding(key) || wantedOf(draft.slot(key)).some(isInTheWay);
   return isOccupied ? waitOf("predecessor", {}) : null;
+}
+
+/** A service and its `pre_start` hooks take turns at the files that they share. */
+function hooks({ draft, task }: Start): Wait | null {
+  return waitForHooks(draft, task) ?? waitAsHook(draft, task);
 }
 
 /** The command of `compose run` attaches to the container before its start, so that it loses no output. */

@@ -31,6 +31,7 @@ import { ServiceDraft, type Slot } from "../../../orchestrator/core/draft.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/job-outcome.ts";
 import { nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { hopelessStatus, needsTask } from "../../../orchestrator/core/outlook.ts";
+import { wayMadeAtMs } from "../../../orchestrator/core/pre-start.ts";
 import { taskProblemText } from "../../../orchestrator/core/task-words.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
 import { hostShortageOf } from "./global-hosts.ts";
@@ -340,6 +341,7 @@ function withStartDeadline(
     late.createdAtMs,
     late.assignedAtMs ?? 0,
     service.updatedAtMs,
+    Math.min(wayMadeAtMs(view, service), nowMs),
   ]);
   const wakeAtMs = sinceMs + readService(service.spec).updateDeadlineMs;
   if (isUpdating(service) || !Number.isFinite(wakeAtMs)) return { ...judgment, reason };

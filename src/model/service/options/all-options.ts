@@ -21,6 +21,7 @@ import { INTERNAL } from "./internal.ts";
 import { LEFT_DATA } from "./left-data.ts";
 import { ONE_OFF } from "./one-off.ts";
 import type { Novelty, ServiceOption } from "./option.ts";
+import { PRE_START } from "./pre-start.ts";
 import { PUBLISH_ADDRESSES } from "./publish-address.ts";
 import { RESTART_BACKOFF } from "./restart-backoff.ts";
 import { SCALE } from "./scale.ts";
@@ -64,6 +65,7 @@ const OPTIONS = {
   checks: CHECKS,
   isCompose: COMPOSE,
   hooks: HOOKS,
+  preStartOf: PRE_START,
   exposedPorts: EXPOSED_PORTS,
   oneOff: ONE_OFF,
   hostOptions: CONTAINER_OPTIONS,
