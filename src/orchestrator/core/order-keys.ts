@@ -9,8 +9,8 @@ import { nodeOf } from "./nodes.ts";
 
 /**
  * The ids of the services that the service planner must plan again after this event, because they may now
- * stop (stop-order.ts) or start (dependency-wait.ts). For example, a database that waits for its application to
- * stop is planned again when the application's task ends.
+ * stop (stop-order.ts) or start (dependency-wait.ts). For example, a database that waits for its
+ * application to stop is planned again when the application's task ends.
  */
 export function orderKeysOf(event: RowEvent, view: StateView): readonly string[] {
   if (event.table !== "moves")

@@ -346,7 +346,7 @@ class Pass {
     if (!this.#unfinished) this.#planGroup(group, others);
   }
 
-  /** Writes the reason to the tasks that wait for the containers of their predecessors. Returns the others. */
+  /** Writes the reason to the tasks that wait for an old container. Returns the others. */
   #holdForContainers(tasks: Tasks): Tasks {
     const others = new Set<Task>();
     const message = waitReason("container", {});
