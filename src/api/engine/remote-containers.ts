@@ -55,6 +55,7 @@ interface Destination {
   readonly url: string;
   /** The last part of a container's path, such as `json` or `logs`. Null for an exec instance. */
   readonly action: string | null;
+  readonly isStopOrStart: boolean;
   readonly containerId: string;
   /** Whether environment variables are shown without their values, as for roles below `deploy`. */
   readonly hidesValues: boolean;
@@ -94,7 +95,10 @@ export class RemoteContainers {
       // The container is on this host, or is not a task's. The caller passes the request on.
       await this.#prepareHere(destination ?? asked, signal);
       request.url = (destination ?? asked).url;
-      return false;
+      if (!destination?.isStopOrStart) return false;
+      // The routes for these requests would look for the name, which the local Engine may not know.
+      await this.#deps.proxy.forward(request, response);
+      return true;
     }
     // swarmd edits the answers of two requests: the creation of an exec instance, and an inspection.
     const needsEditing =
@@ -279,6 +283,7 @@ export class RemoteContainers {
       nodeId: found.nodeId,
       url: `${version}${objectPath}${search}`,
       action: isExec ? null : asked.action,
+      isStopOrStart: asked.isStopOrStart,
       containerId: found.containerId,
       hidesValues: found.hidesValues === true,
     };

@@ -2,6 +2,7 @@ import t, { type Test } from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
 import type { TaskStatus } from "../../../src/model/state/rows.ts";
 import { CLUSTER_LABEL } from "../../../src/worker/core/container-config.ts";
+import { SELF_ID } from "../../support/control-rig.ts";
 import { managerRig, message } from "../../support/manager-rig.ts";
 import { projectSpec } from "../../support/project-cluster.ts";
 import { aNode, aService, aStatus, aTask, createService } from "../../support/rows.ts";
@@ -9,10 +10,10 @@ import { aNode, aService, aStatus, aTask, createService } from "../../support/ro
 const ID = "db".repeat(32);
 
 /** The compose service `db` runs on another host. */
-async function rig(t: Test, more: Partial<TaskStatus> = {}) {
+async function rig(t: Test, more: Partial<TaskStatus> = {}, nodeId = "far") {
   const { ask, engine, store, lifecycle } = await managerRig(t);
   const status = aStatus("running", { containerId: ID, pid: 0, ...more });
-  const task = { id: "t", serviceId: "s", serviceName: "shop_db", nodeId: "far", slot: 1, status };
+  const task = { id: "t", serviceId: "s", serviceName: "shop_db", nodeId, slot: 1, status };
   store.put(
     ...createService(aService({ id: "s", spec: { ...projectSpec("db"), Name: "shop_db" } })),
   );
@@ -73,3 +74,11 @@ t.test(
     }
   },
 );
+
+t.test("they reach it on the manager's own host, where it has another name", async t => {
+  const { ask, engine } = await rig(t, { pid: 7 }, SELF_ID);
+  for (const verb of ["stop", "start", "restart"]) {
+    engine.on(`POST /containers/${ID}/${verb}`, (_, response) => response.writeHead(204).end());
+    t.equal((await ask("POST", `/containers/shop-db-1/${verb}`)).status, 204, verb);
+  }
+});
