@@ -1,9 +1,11 @@
 import t from "tap";
+import { reportOf } from "../../../src/control/core/services/report.ts";
 import { startTerms } from "../../../src/dispatcher/core/start-terms.ts";
 import { HOOKS_LABEL } from "../../../src/model/service/options/hooks.ts";
 import { isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
+import { aStatus } from "../../support/rows.ts";
 
 /** The terms that the next new task of the service gets. */
 function nextTerms(cluster: ProjectCluster, name: string) {
@@ -53,4 +55,28 @@ t.test("only the tasks of a new release must pass their post_start hook", async 
   cluster.pass();
   await cluster.rollBack();
   t.strictSame(nextTerms(cluster, "web"), {}, "in a rollback");
+});
+
+t.test("the hook that has failed a release does not fail its rollback", async t => {
+  const cluster = new ProjectCluster();
+  const { view } = cluster.store;
+  await cluster.up({ web: { image: "app:1" } });
+  cluster.pass();
+  await cluster.up({ web: { image: "app:2" } });
+  cluster.settle();
+  const { id = "" } =
+    view
+      .table("tasks")
+      .unordered()
+      .find(task => task.specVersion === 2) ?? {};
+  const status = aStatus("failed", { hookFailure: "it failed" });
+  cluster.store.put({ op: "taskStatus", id, status });
+  const failedHooks = () =>
+    [...view.table("services").all()].map(
+      service => reportOf(view, service, cluster.clock.nowMs()).failedHook?.text,
+    );
+  t.strictSame(failedHooks(), ["it failed"]);
+  cluster.pass();
+  t.match((await cluster.history()).at(-1), /^2 compose up, rolled back/);
+  t.strictSame(failedHooks(), [undefined]);
 });

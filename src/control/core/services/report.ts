@@ -54,9 +54,12 @@ export function reportOf(view: StateView, service: Service, nowMs: number): Serv
   };
 }
 
-function failedHookOf(view: StateView, { id }: Service): Pick<ServiceReport, "failedHook"> {
+function failedHookOf(view: StateView, service: Service): Pick<ServiceReport, "failedHook"> {
+  const { id, specVersion } = service;
   const failed = view.tasksOfService(id).filter(({ status }) => status.hookFailure !== undefined);
   const task = failed.sort(compareByAge).at(-1);
+  // A hook that has failed a release says nothing about the rollback that follows.
+  if (task?.status.state === "failed" && task.specVersion !== specVersion) return {};
   return task ? { failedHook: { taskId: task.id, text: task.status.hookFailure ?? "" } } : {};
 }
 
