@@ -18,7 +18,7 @@ import { isWithin, relativePath } from "../compose-file/core/paths.ts";
 import { type Printed, withEscapedDollars } from "../compose-file/core/print.ts";
 import { combineFiles } from "../compose-file/core/project/combine.ts";
 import { completeService } from "../compose-file/core/project/complete.ts";
-import { withPreStartJobs } from "../compose-file/core/project/hooks.ts";
+import { withoutServiceLabels, withPreStartJobs } from "../compose-file/core/project/hooks.ts";
 import { loadResolved } from "../compose-file/core/project/load.ts";
 import { locateIn } from "../compose-file/core/project/places.ts";
 import { selectedServices } from "../compose-file/core/project/selection.ts";
@@ -218,7 +218,9 @@ function resolveProject(options: ProjectOptions, files: ProjectFiles, deps: Proj
     return selected.has(key) ? service : withoutMissingFiles(service);
   };
   const services = mapValues(without(all, Object.keys(unselected)), (service, key) =>
-    isDict(service) ? completeService(key, withNeededFiles(service, key), reading) : service,
+    isDict(service)
+      ? withoutServiceLabels(completeService(key, withNeededFiles(service, key), reading))
+      : service,
   );
   faults.check();
   const resolved: Dict = { name, ...without(dict, ["name"]), services };

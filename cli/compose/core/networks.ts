@@ -9,6 +9,7 @@ import { Faults } from "../../compose-file/core/faults.ts";
 import { type ComposeFile, type ComposeService, networkOf } from "../../compose-file/core/model.ts";
 import { DEFAULT_NETWORK } from "../../compose-file/core/names.ts";
 import { parseAddress } from "../../compose-file/core/ports.ts";
+import { ownerOfHook } from "../../compose-file/core/project/hooks.ts";
 import { containerName, innerName } from "./names.ts";
 import type { Differ } from "./notes.ts";
 import type { Project } from "./project.ts";
@@ -79,11 +80,13 @@ function aliasesOf(project: Project): (service: ComposeService, name: string) =>
   const links = servicesOf(project.file).flatMap(([, service]) =>
     (service.links ?? []).map(link => link.split(":")),
   );
-  return ({ container_name: container = "", hostname = "" }, name) => {
+  return (service, name) => {
+    const { container_name: container = "", hostname = "" } = service;
     const numbered = containerName(project.name, name);
     const all = [
       container || (text.includes(numbered) ? numbered : ""),
-      hostname.includes("{{") ? "" : hostname,
+      // A hook has the host name of its service, and must not get its requests.
+      hostname.includes("{{") || ownerOfHook(service) !== undefined ? "" : hostname,
       ...links.filter(([target]) => target === name).map(([, alias = ""]) => alias),
     ];
     const inner = innerName(project.name, name);

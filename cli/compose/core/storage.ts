@@ -19,6 +19,7 @@ import {
   volumeOf,
 } from "../../compose-file/core/model.ts";
 import { isWithin, relativePath } from "../../compose-file/core/paths.ts";
+import { ownerOfHook } from "../../compose-file/core/project/hooks.ts";
 import type { Differ } from "./notes.ts";
 import { withObjectsOf } from "./objects.ts";
 import { pathLabels } from "./path-labels.ts";
@@ -141,6 +142,12 @@ function named(
   return { ...mount, source: GENERATED + volume };
 }
 
+function ofFirstReplica(mount: ServiceVolume): ServiceVolume {
+  const { source = "" } = mount;
+  if (!source.startsWith(GENERATED)) return mount;
+  return { ...mount, source: source.replace("{{.Task.Slot}}", "1") };
+}
+
 /** The service and the mode of each entry of `volumes_from`. */
 function lenders(
   name: string,
@@ -186,15 +193,23 @@ export function withStorage(planned: ProjectPaths, deps: StorageDeps): ComposeFi
         `service ${name}: ${quoted(odd.target)} is a path of Windows: give the volume a longer name`,
       );
     }
-    const own = [...(service.volumes ?? []), ...nestedMounts(service, planned)].map(mount => {
+    const owner = ownerOfHook(service);
+    const ofOwner = owner === undefined ? [] : mountsOf(owner).map(ofFirstReplica);
+    // A hook has the anonymous volumes of its service, and none of its own in their place.
+    const said = (service.volumes ?? []).filter(
+      ({ type, source, target }) =>
+        type !== "volume" || source || !ofOwner.some(mount => mount.target === target),
+    );
+    const own = [...said, ...nestedMounts(service, planned)].map(mount => {
       const path = mount.type === "bind" ? paths.get(mount.source ?? "") : undefined;
       return path === undefined ? mount : pathMount(path, mount, deps);
     });
-    const lent = lenders(name, file, project).flatMap(([lender, isReadOnly]) =>
+    const ofLenders = lenders(name, file, project).flatMap(([lender, isReadOnly]) =>
       mountsOf(lender)
         .filter(({ type }) => type !== "tmpfs")
         .map(mount => (isReadOnly ? { ...mount, read_only: true } : mount)),
     );
+    const lent = [...ofOwner, ...ofLenders];
     const ofImage = deps.volumesOf(name).map(path => ({ type: "volume", target: cleanPath(path) }));
     const taken = new Set(mountTargets({ ...service, volumes: own }));
     const all = [...own];

@@ -112,6 +112,15 @@ t.test("a hook that another client runs stops the service too, even if it fails"
   t.strictSame(timeline(cluster), ["web:1", "second:1", "web:1"]);
 });
 
+t.test("unchanged hooks run when their service gets new containers, and only then", async t => {
+  const cluster = await deployed();
+  await cluster.up(project(["2", "1", "1"]));
+  t.strictSame(timeline(cluster), ["web:1", "first:1", "second:1", "web:2"]);
+  t.strictSame((await cluster.up(project(["2", "1", "1"]))).changes, []);
+  await cluster.up(project(["2", "1", "1"], undefined, { replicas: 2 }));
+  t.strictSame(timeline(cluster), ["web:2"]);
+});
+
 t.test("the label cannot stop a service that does not start after the job", async t => {
   const cluster = new ProjectCluster();
   const { first = {} } = project(["1", "1", "1"]);

@@ -137,7 +137,7 @@ const SERVICE: Converters = {
   networks: names(null),
   ports: value => (Array.isArray(value) ? value.flatMap(port) : value),
   post_start: hooks,
-  pre_start: hooks,
+  pre_start: each((hook, absolute) => converted(hook, SERVICE, absolute)),
   pre_stop: hooks,
   secrets: references,
   sysctls: pairs,

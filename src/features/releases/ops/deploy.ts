@@ -54,6 +54,7 @@ import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { concerning } from "../core/concerning.ts";
 import { changesSinceDown } from "../core/down.ts";
 import { amendFiles, appendRelease } from "../core/history.ts";
+import { asHook, hooksLast } from "../core/hook-steps.ts";
 import { idleShare, idleStarts } from "../core/idle-replicas.ts";
 import { openNetworksOf } from "../core/open-networks.ts";
 import { releaseProgressOf } from "../core/progress.ts";
@@ -383,11 +384,14 @@ async function stepsOf(
     if (request.Remove?.includes(before.spec.Name)) await addStep({ before });
   }
   const names = new Set<string>();
-  for (const spec of request.Services) {
+  const mustRun = (job: Service): boolean =>
+    request.Recreate?.includes(job.spec.Name) || needsRestart(deployment.live, job);
+  for (const spec of hooksLast(request.Services)) {
     const name = spec.Name;
     await concerning(`service ${name}`, () => {
       if (names.has(name)) throw new SwarmError("invalid_argument", "it occurs twice");
-      return addStep(stepFor(dryRun, spec, deployment));
+      const own = stepFor(dryRun, spec, deployment);
+      return addStep(asHook(own, spec, { planned: dryRun.view, earlier: steps }, mustRun));
     });
     names.add(name);
   }
