@@ -69,10 +69,16 @@ const WITHOUT_EFFECT = [
   ...["annotations", "attach", "blkio_config", "cgroup", "cpu_count", "cpu_percent", "cpu_period"],
   ...["cpu_rt_period", "cpu_rt_runtime", "cpu_shares", "cpuset", "develop", "device_cgroup_rules"],
   ...["models", "oom_kill_disable", "platform", "post_start", "pre_stop", "provider"],
-  ...["pull_policy", "pull_refresh_after", "storage_opt", "use_api_socket", "uts"],
+  ...["pull_policy", "pull_refresh_after", "storage_opt", "umask", "use_api_socket", "uts"],
 ];
 const OF_PORTS = ["app_protocol", "name"];
-const OF_ATTACHMENTS = ["gw_priority", "interface_name", "link_local_ips", "priority"];
+const OF_ATTACHMENTS = [
+  "gw_priority",
+  "interface_name",
+  "link_local_ips",
+  "priority",
+  "use_service_name_alias",
+];
 
 function serviceOf(service: Dict, deps: ComposeSpecDeps & { readonly key: string }): Dict {
   const { key: name, faults } = deps;

@@ -40,7 +40,14 @@ const OF_THE_BUILDER =
 
 export function ignoredBuildKeys(build: Dict): readonly string[] {
   const known = [...Object.keys(VALUES), ...Object.keys(SWITCHES), ...OTHERS];
-  return Object.keys(build).filter(key => !known.includes(key) && !key.startsWith("x-"));
+  // BuildKit takes the owner and mode of a secret from the Dockerfile.
+  const ofSecrets = ["gid", "mode", "uid"].filter(key =>
+    listOf(build["secrets"]).some(secret => dictOf(secret)[key] !== undefined),
+  );
+  return [
+    ...Object.keys(build).filter(key => !known.includes(key) && !key.startsWith("x-")),
+    ...ofSecrets.map(key => `secrets.${key}`),
+  ];
 }
 
 function serviceIn(context: unknown): string | undefined {
