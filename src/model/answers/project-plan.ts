@@ -51,7 +51,3 @@ export interface DownOutcome extends ProjectPlan {
   /** What could not be removed, and why. */
   readonly failures: readonly string[];
 }
-
-export function planLines({ changes, losses, warnings }: ProjectPlan): readonly string[] {
-  return [...changes, ...losses, ...warnings];
-}
