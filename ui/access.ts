@@ -11,6 +11,14 @@ const KEY = "token";
 const TOKEN = /^#([A-Za-z0-9_-]{43})$/;
 
 /**
+ * A manager that says nothing for this long counts as silent. Its feed has a line every 10 s. Reads end
+ * then too, because a browser has only six connections to a server.
+ */
+export const SILENCE_MS = 25_000;
+export const SILENT_TEXT = "The manager does not answer.";
+const NO_SERVER_TEXT = "`swarmd ui` does not answer: is it still running?";
+
+/**
  * Takes the token from the URL's fragment, which browsers never send. It moves to the storage of this
  * origin, where new tabs find it, because people can see the address and browsers sync it.
  */
@@ -36,16 +44,36 @@ export function openStream(path: string): WebSocket {
   return socket;
 }
 
-export async function call<T>(method: string, path: string, body?: unknown): Promise<T> {
+/** Sends a request, and throws the server's message if it is refused. */
+async function send(method: string, path: string, body?: unknown): Promise<Response> {
   const response = await fetch(`/api${path}`, {
     method,
     headers: { Authorization: `Bearer ${token()}` },
+    ...(method === "GET" && { signal: AbortSignal.timeout(SILENCE_MS) }),
     ...(body !== undefined && { body: JSON.stringify(body) }),
+  }).catch((error: Error) => {
+    throw new Error(error.name === "TimeoutError" ? SILENT_TEXT : NO_SERVER_TEXT, { cause: error });
   });
-  const text = await response.text();
-  const answer: unknown = text === "" ? null : JSON.parse(text);
-  if (!response.ok) throw new Error((answer as { readonly message: string }).message);
-  return answer as T;
+  if (response.ok) return response;
+  throw new Error(((await response.json()) as { readonly message: string }).message);
+}
+
+export async function call<T>(method: string, path: string, body?: unknown): Promise<T> {
+  const text = await (await send(method, path, body)).text();
+  return (text === "" ? null : JSON.parse(text)) as T;
+}
+
+/**
+ * Why a stream is refused, or an empty string if it is not. Browsers hide the reason of a refused
+ * WebSocket, and that of a closed one is cut after 123 bytes, so this asks by a plain request.
+ */
+export function whyRefused(path: string): Promise<string> {
+  return send("GET", path)
+    .then(response => response.body?.cancel())
+    .then(
+      () => "",
+      (error: Error) => error.message,
+    );
 }
 
 /** Calls one of swarmd's own routes. */

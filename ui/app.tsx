@@ -1,20 +1,20 @@
 import { useContext, useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { EdgeView } from "../src/model/answers/edge-view.ts";
+import type { ProjectSummary } from "../src/model/answers/project-summary.ts";
 import type { Picture } from "../src/state/feed/core/picture.ts";
-import { type ClusterView, clusterView, freeOf } from "./core/cluster.ts";
+import { type ClusterView, clusterView, freeOf, hasFigures } from "./core/cluster.ts";
 import { stacksOf } from "./core/stacks.ts";
 import { bytes, plural, rounded } from "./core/text.ts";
 import type { ClusterFeed } from "./feed.ts";
 import { UsageContext, useUsage } from "./usage.ts";
 import { type Answer, useOwnAnswer } from "./use-answer.ts";
-import { useRounds } from "./use-rounds.ts";
 import { EventsPage } from "./views/events-page.tsx";
 import { HistoryPane } from "./views/history-pane.tsx";
 import { HostMap } from "./views/host-map.tsx";
 import { HostPage } from "./views/host-page.tsx";
 import { ManagersPage } from "./views/managers-page.tsx";
 import { NetworkPage, NetworksPage } from "./views/networks-page.tsx";
-import { Command, Fact, Missing } from "./views/parts.tsx";
+import { Command, Fact, Missing, Unread } from "./views/parts.tsx";
 import { Problems } from "./views/problems.tsx";
 import { ProjectTable } from "./views/project-table.tsx";
 import { ServiceList } from "./views/service-list.tsx";
@@ -47,10 +47,12 @@ interface AppProps {
 export function App({ feed, route }: AppProps) {
   const [filter, setFilter] = useState("");
   const { picture, trouble, changes } = feed;
-  const verdicts = useOwnAnswer("GET /swarmd/v1/verdicts", {}, useRounds(VERDICTS_MS)).value;
+  const verdicts = useOwnAnswer("GET /swarmd/v1/verdicts", {}, { everyMs: VERDICTS_MS }).value;
   const view = useMemo(() => clusterView(picture, verdicts ?? []), [picture, changes, verdicts]);
   const usage = useUsage();
-  const edge = useOwnAnswer("GET /swarmd/v1/edge", {}, useRounds(SITES_MS));
+  const edge = useOwnAnswer("GET /swarmd/v1/edge", {}, { everyMs: SITES_MS });
+  const stackNames = new Set(view.services.values().map(({ service }) => service.stack));
+  const projects = useOwnAnswer("GET /swarmd/v1/stacks", {}, { version: [...stackNames].join() });
   const main = useRef<HTMLElement>(null);
   const search = useRef<HTMLInputElement>(null);
   useEffect(() => {
@@ -84,7 +86,7 @@ export function App({ feed, route }: AppProps) {
             </a>
           ))}
         </nav>
-        <Summary view={view} />
+        {trouble === "" && <Summary view={view} />}
         <input
           type="search"
           ref={search}
@@ -101,10 +103,22 @@ export function App({ feed, route }: AppProps) {
         </p>
       )}
       <div class="columns">
-        <ServiceList view={view} filter={filter} chosen={idIn(route, "services")} />
+        <ServiceList
+          view={view}
+          projects={projects.value ?? []}
+          filter={filter}
+          chosen={idIn(route, "services")}
+        />
         <main ref={main} tabIndex={-1}>
           <EdgeContext.Provider value={edge.value}>
-            <Page feed={feed} view={view} edge={edge} route={route} filter={filter} />
+            <Page
+              feed={feed}
+              view={view}
+              edge={edge}
+              projects={projects}
+              route={route}
+              filter={filter}
+            />
           </EdgeContext.Provider>
         </main>
       </div>
@@ -131,11 +145,12 @@ function idIn(route: string, kind: string): string {
 
 interface PageProps extends AppProps {
   readonly edge: Answer<EdgeView>;
+  readonly projects: Answer<readonly ProjectSummary[]>;
   readonly view: ClusterView;
   readonly filter: string;
 }
 
-function Page({ feed, view, edge, route, filter }: PageProps) {
+function Page({ feed, view, edge, projects, route, filter }: PageProps) {
   const { picture, lives } = feed;
   const nowMs = feed.nowMs();
   const common = { view, nowMs };
@@ -176,24 +191,33 @@ function Page({ feed, view, edge, route, filter }: PageProps) {
     if (network === undefined) return <Missing what="network" />;
     return <NetworkPage key={networkId} network={network} nowMs={nowMs} />;
   }
-  const stacks = stacksOf(view.services.values());
-  const stack = idIn(route, "stacks");
-  if (stack) return <StackPage stack={stacks.find(({ name }) => name === stack)} />;
+  const stacks = stacksOf(view.services.values(), projects.value ?? []);
+  const stackName = idIn(route, "stacks");
+  if (stackName) {
+    const stack = stacks.find(({ name }) => name === stackName);
+    if (stack !== undefined)
+      return <StackPage key={stackName} stack={stack} picture={picture} nowMs={nowMs} />;
+    return projects.value ? (
+      <Missing what="stack" />
+    ) : (
+      <Unread what="The stack" error={projects.error} />
+    );
+  }
   if (route === "#/services") return <ServicesPage stacks={stacks} />;
   if (route === "#/sites") return <SitesPage edge={edge} filter={filter} nowMs={nowMs} />;
   if (route === "#/networks") {
     return <NetworksPage networks={[...picture.tables.network.values()]} />;
   }
-  if (route === "#/storage") return <StoragePage picture={picture} />;
+  if (route === "#/storage") return <StoragePage picture={picture} nowMs={nowMs} />;
   if (route === "#/events") return <EventsPage picture={picture} filter={filter} />;
-  if (route === "#/managers") return <ManagersPage {...common} />;
-  const projects = stacks.filter(({ name }) => name !== "");
+  if (route === "#/managers") return <ManagersPage view={view} />;
   return (
     <>
       <Problems />
-      {view.services.size === 0 && <Welcome />}
+      {stacks.length === 0 && projects.value !== null && <Welcome />}
       <HistoryPane title="Sites" subjects={{ kind: "site" }} nowMs={nowMs}>
-        {projects.length > 0 && <ProjectTable stacks={projects} nowMs={nowMs} />}
+        <Unread what="The projects" error={projects.error} />
+        <ProjectTable projects={projects.value ?? []} nowMs={nowMs} />
         <HostMap view={view} filter={filter} />
       </HistoryPane>
     </>
@@ -252,12 +276,16 @@ function Summary({ view }: { readonly view: ClusterView }) {
       <Fact name="Leader" isBad={leader === "none"}>
         {leader} <small>{plural(managers, "manager")}</small>
       </Fact>
-      <Fact name="Free">
-        {rounded(freeCpus)} <small>CPU</small> {bytes(freeBytes)}
-      </Fact>
-      <Fact name="Engine">
-        <Versions versions={hosts.map(({ node }) => node.engine)} />
-      </Fact>
+      {hosts.some(({ node }) => hasFigures(node)) && (
+        <>
+          <Fact name="Free">
+            {rounded(freeCpus)} <small>CPU</small> {bytes(freeBytes)}
+          </Fact>
+          <Fact name="Engine">
+            <Versions versions={hosts.map(({ node }) => node.engine)} />
+          </Fact>
+        </>
+      )}
     </dl>
   );
 }

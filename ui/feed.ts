@@ -1,13 +1,12 @@
 import { LineSplitter } from "../src/base/lines.ts";
 import { type FeedLine, Picture } from "../src/state/feed/core/picture.ts";
-import { call, openStream } from "./access.ts";
+import { openStream, SILENCE_MS, SILENT_TEXT, whyRefused } from "./access.ts";
 import { TaskLives } from "./core/life.ts";
 
 /** Shortest time between two renders of the page. */
 const DRAW_EVERY_MS = 200;
-/** The manager sends its status every 10 s. After a longer silence the connection is dead. */
-const SILENCE_MS = 25_000;
 const RETRY_MS = 1_000;
+const PATH = "/swarmd/v1/watch";
 
 /** Reads the change feed and keeps the cluster's state for the page. Reconnects after a break. */
 export class ClusterFeed {
@@ -25,6 +24,7 @@ export class ClusterFeed {
   #drawing = 0;
   #drawnAtMs = -DRAW_EVERY_MS;
   #silence = 0;
+  #isExplaining = false;
 
   /** Calls `listener` after changes of `picture` or `trouble`. */
   start(listener: () => void): void {
@@ -35,11 +35,19 @@ export class ClusterFeed {
   #connect(): void {
     this.#next = this.picture;
     const query = new URLSearchParams(this.picture.continuation);
-    const socket = openStream(`/swarmd/v1/watch?${query}`);
+    const socket = openStream(`${PATH}?${query}`);
     const splitter = new LineSplitter();
+    const end = (trouble: string): void => {
+      clearTimeout(this.#silence);
+      socket.onmessage = null;
+      socket.onclose = null;
+      socket.close();
+      this.#fail(trouble);
+      setTimeout(() => this.#connect(), RETRY_MS);
+    };
     const hear = (): void => {
       clearTimeout(this.#silence);
-      this.#silence = window.setTimeout(() => socket.close(), SILENCE_MS);
+      this.#silence = window.setTimeout(() => end(SILENT_TEXT), SILENCE_MS);
     };
     hear();
     socket.onmessage = ({ data }) => {
@@ -47,25 +55,19 @@ export class ClusterFeed {
       const lines = splitter.push(new Uint8Array(data as ArrayBuffer));
       for (const line of lines) this.#apply(JSON.parse(line) as FeedLine);
     };
-    socket.onclose = ({ reason }) => {
-      clearTimeout(this.#silence);
-      setTimeout(() => this.#connect(), RETRY_MS);
-      this.#explain(reason);
+    socket.onclose = () => {
+      end(this.trouble || "The connection was lost.");
+      void this.#explain();
     };
   }
 
-  /**
-   * Browsers hide the reason of a refused WebSocket, and that of a closed one is cut after 123 bytes.
-   * So this asks by a plain request that only managers answer.
-   */
-  #explain(reason: string): void {
-    call("GET", "/nodes/self").then(
-      () => this.#fail(reason || "The connection was lost."),
-      (error: Error) => {
-        const isAway = error instanceof TypeError;
-        this.#fail(isAway ? "`swarmd ui` does not answer: is it still running?" : error.message);
-      },
-    );
+  /** Replaces `trouble` with the reason, unless the feed is back by then. */
+  async #explain(): Promise<void> {
+    if (this.#isExplaining) return;
+    this.#isExplaining = true;
+    const reason = await whyRefused(PATH);
+    this.#isExplaining = false;
+    if (reason !== "" && this.trouble !== "") this.#fail(reason);
   }
 
   #fail(trouble: string): void {

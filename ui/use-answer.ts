@@ -7,59 +7,76 @@ import {
 } from "../cli/own-request.ts";
 import { call } from "./access.ts";
 
-/** Pause before a failed request is repeated, for example when the cluster has a leader again. */
-const AGAIN_MS = 5_000;
+/** The usual pause between two requests, and the longest one after a failure. */
+const EVERY_MS = 5_000;
+/** How soon a page that was hidden notices that somebody looks at it again. */
+const HIDDEN_MS = 500;
 
 export interface Answer<T> {
-  /** Null until the answer arrives. */
+  /** Null until the answer arrives, and after a failure. */
   readonly value: T | null;
   /** The error message, or an empty string. */
   readonly error: string;
 }
 
+export interface Renewal {
+  /** The pause between an answer and the next request. */
+  readonly everyMs?: number;
+  /** A change of it repeats the request at once. */
+  readonly version?: unknown;
+}
+
 /**
- * Returns the daemon's answer to a GET. A change of `version` repeats the request. The last answer stays
- * until the next one arrives, which may take longer than the time between two changes of `version`. After
- * a failure, the request is repeated while somebody looks at the page.
+ * Asks again and again while somebody looks at the page, so that nothing on it grows old. The last answer
+ * stays until the next one arrives, unless `subject` has changed.
  */
-export function useAnswer<T>(path: string, version: unknown = null): Answer<T> {
-  const [state, setState] = useState<Answer<T> & { readonly path: string }>({
-    path,
-    value: null,
-    error: "",
-  });
-  const requests = useRef({ sent: 0, answered: 0 });
-  const [failures, setFailures] = useState(0);
+export function useRenewed<T>(
+  subject: string,
+  read: () => Promise<T>,
+  { everyMs = EVERY_MS, version }: Renewal = {},
+): Answer<T> {
+  const [state, setState] = useState<Answer<T> & { readonly subject: string }>();
+  const { current: requests } = useRef({ read, sent: 0, answered: 0 });
+  requests.read = read;
   useEffect(() => {
-    const { current } = requests;
-    current.sent += 1;
-    const number = current.sent;
-    const show = (value: T | null, error: string): void => {
-      // A later request was answered first.
-      if (number < current.answered) return;
-      current.answered = number;
-      setState({ path, value, error });
+    let timer = 0;
+    let isRepeated = true;
+    const askAfter = (ms: number): void => {
+      if (isRepeated) timer = window.setTimeout(() => void ask(), ms);
     };
-    call<T>("GET", path).then(
-      value => show(value, ""),
-      (error: Error) => show(null, error.message),
-    );
-  }, [path, version, failures]);
-  useEffect(() => {
-    if (state.error === "") return;
-    const timer = setInterval(() => {
-      if (!document.hidden) setFailures(before => before + 1);
-    }, AGAIN_MS);
-    return () => clearInterval(timer);
-  }, [state.error]);
-  return state.path === path ? state : { value: null, error: "" };
+    const ask = async (): Promise<void> => {
+      if (document.hidden) return askAfter(HIDDEN_MS);
+      requests.sent += 1;
+      const number = requests.sent;
+      const answer = await requests.read().then(
+        value => ({ value, error: "" }),
+        (error: Error) => ({ value: null, error: error.message }),
+      );
+      askAfter(answer.error === "" ? everyMs : Math.min(everyMs, EVERY_MS));
+      // A later request was answered first.
+      if (number < requests.answered) return;
+      requests.answered = number;
+      setState({ subject, ...answer });
+    };
+    void ask();
+    return () => {
+      isRepeated = false;
+      clearTimeout(timer);
+    };
+  }, [subject, version]);
+  return state?.subject === subject ? state : { value: null, error: "" };
+}
+
+/** The daemon's answer to a GET. */
+export function useAnswer<T>(path: string, renewal?: Renewal): Answer<T> {
+  return useRenewed(path, () => call<T>("GET", path), renewal);
 }
 
 /** The same for one of swarmd's own routes. */
 export function useOwnAnswer<N extends OwnRouteName & `GET ${string}`>(
   name: N,
   input: OwnInput<N>,
-  version: unknown = null,
+  renewal?: Renewal,
 ): Answer<OwnResult<N>> {
-  return useAnswer(ownRequest(name, input).path, version);
+  return useAnswer(ownRequest(name, input).path, renewal);
 }

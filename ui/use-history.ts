@@ -1,10 +1,8 @@
-import { useEffect, useState } from "preact/hooks";
 import { MS_PER_MINUTE } from "../src/base/units.ts";
 import type { FiguresView, IncidentsView } from "../src/model/answers/history-views.ts";
 import { callOwn } from "./access.ts";
 import { firstStep } from "./core/charts.ts";
-import type { Answer } from "./use-answer.ts";
-import { useRounds } from "./use-rounds.ts";
+import { type Answer, useRenewed } from "./use-answer.ts";
 
 export type History = FiguresView & IncidentsView;
 
@@ -31,20 +29,13 @@ export function useHistory(
   lengthMs: number,
   nowMs: number,
 ): Answer<History> {
-  const [answer, setAnswer] = useState<Answer<History>>({ value: null, error: "" });
-  useEffect(() => {
-    let show = setAnswer;
+  const read = async (): Promise<History> => {
     const since = Math.round(nowMs - lengthMs);
-    Promise.all([
+    const [figures, incidents] = await Promise.all([
       readFigures({ since, kind, of }),
       callOwn("GET /swarmd/v1/history/incidents", { query: { since } }),
-    ]).then(
-      ([figures, incidents]) => show({ value: { ...incidents, ...figures }, error: "" }),
-      (error: Error) => show({ value: null, error: error.message }),
-    );
-    return () => {
-      show = () => undefined;
-    };
-  }, [kind, of, lengthMs, useRounds(MS_PER_MINUTE)]);
-  return answer;
+    ]);
+    return { ...incidents, ...figures };
+  };
+  return useRenewed(`${kind} ${of}`, read, { everyMs: MS_PER_MINUTE, version: lengthMs });
 }

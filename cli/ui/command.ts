@@ -19,7 +19,8 @@ async function serve(context: CliContext, flags: UiFlags): Promise<void> {
   if (!/^\d{1,5}$/.test(flags.port) || port > PORT_MAX) {
     throw new CliError(`invalid port '${flags.port}'`, EXIT_USAGE);
   }
-  const [{ readPageFiles }, { UiServer }] = await Promise.all([
+  const [{ localUser }, { readPageFiles }, { UiServer }] = await Promise.all([
+    import("../releases/provenance.ts"),
     import("./page-files.ts"),
     import("./server.ts"),
   ]);
@@ -29,7 +30,8 @@ async function serve(context: CliContext, flags: UiFlags): Promise<void> {
   if (headers["swarm"] !== "active/manager") await client.get("/nodes");
   const token = randomBytes(TOKEN_BYTES).toString("base64url");
   const files = await readPageFiles(join(import.meta.dirname, "ui"));
-  const server = new UiServer({ port, token, files, mayWrite: flags.write === true }, client);
+  const mayWrite = flags.write === true;
+  const server = new UiServer({ port, token, files, mayWrite, user: localUser() }, client);
   context.out(`http://127.0.0.1:${await server.listen()}/#${token}\n`);
   context.warn("Open this address in a browser on this machine. Press Ctrl-C to stop.");
   await aborted(context.signal);

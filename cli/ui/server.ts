@@ -53,6 +53,8 @@ export interface UiServerOptions {
   readonly port: number;
   readonly token: string;
   readonly mayWrite: boolean;
+  /** The name under which the history records the page's releases. */
+  readonly user: string;
   /** The keys are URL paths. */
   readonly files: ReadonlyMap<string, PageFile>;
 }
@@ -132,19 +134,25 @@ export class UiServer {
       return;
     }
     const path = this.#checked(method, url, request.headers.authorization?.replace("Bearer ", ""));
+    const { user } = this.#options;
     const stack = stackRoute(path);
     if (stack !== null) {
       const body = await readBytes(request, MAX_FILE_BYTES, () => {
         return new Refusal(413, "the file is too large");
       });
-      const answer = await answerStack(this.#client, { ...stack, ...fileIn(body) });
+      const answer = await answerStack(this.#client, { ...stack, ...fileIn(body), user });
       response.writeHead(200, { "Content-Type": "application/json" });
       response.end(JSON.stringify(answer));
       return;
     }
-    const answer = await this.#ask(method, path, response, {
-      ...(method === "POST" && { stream: request, headers: bodyHeaders(request) }),
-    });
+    const answer = await this.#ask(
+      method,
+      method === "POST" ? withUser(path, user) : path,
+      response,
+      {
+        ...(method === "POST" && { stream: request, headers: bodyHeaders(request) }),
+      },
+    );
     response.writeHead(answer.statusCode ?? 200, {
       "Content-Type": answer.headers["content-type"] ?? "application/octet-stream",
     });
@@ -224,6 +232,12 @@ export class UiServer {
     }
     client.close();
   }
+}
+
+/** Names the user in a change of a stack, as the commands do. */
+function withUser(path: string, user: string): string {
+  if (!path.startsWith("/swarmd/v1/stacks/")) return path;
+  return `${path}${path.includes("?") ? "&" : "?"}${new URLSearchParams({ user })}`;
 }
 
 /** Reads `{"file": TEXT, "prune": BOOLEAN}`. */

@@ -18,6 +18,8 @@ export interface StackRequest {
   readonly file: string;
   /** Whether services that are not in the file are removed. */
   readonly prune: boolean;
+  /** For the history of releases. */
+  readonly user: string;
 }
 
 /** Stands for the folder of the file. The page knows none, so paths below it are refused. */
@@ -34,7 +36,7 @@ export function stackRoute(path: string): Pick<StackRequest, "stack" | "action">
 
 export async function answerStack(
   client: Pick<ApiClient, "get" | "call" | "own">,
-  { stack, action, file, prune }: StackRequest,
+  { stack, action, file, prune, user }: StackRequest,
 ): Promise<StackReport> {
   const api = stackApi(client);
   checkStackName(stack);
@@ -70,7 +72,12 @@ export async function answerStack(
         "path, or use `swarmd stack deploy`",
     );
   }
-  const options = { stack, prune, resolveImage: "always" } as const;
+  const options = {
+    stack,
+    prune,
+    resolveImage: "always",
+    provenance: { user, commit: "" },
+  } as const;
   const deps: DeployDeps = {
     api,
     out: () => undefined,

@@ -380,6 +380,7 @@ export async function apiRig(
   engineSocketPath: string,
   clock: Clock = realClock,
   apiAddr = "",
+  productVersion = "0.1.0",
 ): Promise<ApiRig> {
   const dir = mkdtempSync(join(tmpdir(), "swarmd-api-"));
   const socketPath = join(dir, "swarmd.sock");
@@ -387,7 +388,7 @@ export async function apiRig(
   const rng = new SeededRng(7);
   const logged: ApiRig["logged"] = [];
   const server = new ApiServer(
-    { socketPath, clusterSocketPath, engineSocketPath, apiAddr, productVersion: "0.1.0" },
+    { socketPath, clusterSocketPath, engineSocketPath, apiAddr, productVersion },
     {
       lifecycle: rig.lifecycle,
       routes: API_ROUTES,

@@ -1,6 +1,5 @@
 import { resolve } from "node:path";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
-import { ApiClient } from "../../cli/client.ts";
 import { readPageFiles } from "../../cli/ui/page-files.ts";
 import { UiServer } from "../../cli/ui/server.ts";
 import { browserPath, browserUnavailable } from "./browser-path.ts";
@@ -42,10 +41,10 @@ export class PageBrowser {
     context: BrowserContextOptions = {},
   ): Promise<PageBrowser> {
     const cluster = await PageCluster.start(options);
-    const client = new ApiClient(`unix://${cluster.socketPath}`);
+    const client = await cluster.clientOf(options);
     const files = await readPageFiles(PAGE);
     const mayWrite = options.mayWrite === true;
-    const server = new UiServer({ port: 0, token: TOKEN, files, mayWrite }, client);
+    const server = new UiServer({ port: 0, token: TOKEN, files, mayWrite, user: "ann" }, client);
     const port = await server.listen();
     const browser = await launchBrowser();
     const page = await browser.newPage(context);
@@ -63,6 +62,36 @@ export class PageBrowser {
   /** Opens another page of the application, such as `#/services/ID`. */
   async go(route: string): Promise<void> {
     await this.page.evaluate(`location.hash = ${JSON.stringify(route)}`);
+  }
+
+  /** Loads the page again with a clock that `page.clock.fastForward` advances, so that no test waits. */
+  async takeClock(): Promise<void> {
+    await this.page.clock.install();
+    await this.page.reload();
+    await this.page.waitForSelector("main > *");
+  }
+
+  /** Presses the button of a change, and returns the lines of its plan. */
+  async plan(label: string): Promise<readonly string[]> {
+    await this.page
+      .getByRole("button", { name: `${label}…`, exact: true })
+      .first()
+      .click();
+    return this.planned();
+  }
+
+  async planned(): Promise<readonly string[]> {
+    await this.page.locator(".change :is(button.main, p.bad)").waitFor();
+    return this.page.locator(".change [role=status] :is(li, p)").allTextContents();
+  }
+
+  /** Confirms the open plan. Throws the page's words if the change is not made. */
+  async confirm(): Promise<void> {
+    const pane = this.page.locator(".change");
+    await pane.locator("button.main").click();
+    const refusal = pane.locator("p.bad, strong");
+    await refusal.or(this.page.locator("main:not(:has(.change))")).waitFor();
+    if ((await refusal.count()) > 0) throw new Error(await refusal.innerText());
   }
 
   close(): Promise<void> {

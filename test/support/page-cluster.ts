@@ -1,14 +1,21 @@
+import { ApiClient } from "../../cli/client.ts";
 import type { Clock } from "../../src/base/clock.ts";
+import { PRODUCT_VERSION } from "../../src/base/version.ts";
+import type { Right } from "../../src/model/access/person.ts";
+import type { AccessGrant } from "../../src/model/answers/access-view.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import { specRowId } from "../../src/model/state/rows.ts";
 import type { TaskState } from "../../src/model/state/task-state.ts";
+import { newKeyPairSync } from "../../src/pki/keys.ts";
 import type { ProgressStatus } from "../../src/raft/core/types.ts";
 import { Feed } from "../../src/state/feed/feed.ts";
 import { realClock } from "../../src/system/real.ts";
 import { type ApiRig, apiRig, type ControlRig, controlRig, SELF_ID } from "./control-rig.ts";
-import { FakeEngine } from "./fake-engine.ts";
+import { eventually } from "./eventually.ts";
+import { ask, FakeEngine } from "./fake-engine.ts";
 import { PageLogs, PageNodes } from "./page-nodes.ts";
+import { freePort } from "./raft-grpc-node.ts";
 import { aNetwork, aNode, aService, aStatus, aTask, createService } from "./rows.ts";
 
 /** A manager's real API over a simulated cluster of any size, to test the page of `swarmd ui`. */
@@ -32,6 +39,8 @@ export interface PageClusterOptions {
   readonly tasks: number;
   /** Adds a host that is down, waiting tasks, failures and a running update. */
   readonly hasTrouble?: boolean;
+  /** The client is a remote user with a key for this right, instead of a user of the socket. */
+  readonly right?: Right;
 }
 
 interface Place {
@@ -48,6 +57,7 @@ export class PageCluster {
   readonly #hosts: readonly Place[];
   readonly #feed: Feed;
   #api: ApiRig | null = null;
+  #apiAddr = "";
 
   private constructor({ hosts }: PageClusterOptions) {
     this.rig = controlRig({
@@ -87,8 +97,31 @@ export class PageCluster {
     });
     cluster.#fill(options.tasks);
     if (options.hasTrouble === true) cluster.#trouble();
-    cluster.#api = await apiRig(cluster.rig, cluster.engine.socketPath);
+    if (options.right) cluster.#apiAddr = `127.0.0.1:${await freePort()}`;
+    cluster.#api = await apiRig(
+      cluster.rig,
+      cluster.engine.socketPath,
+      realClock,
+      cluster.#apiAddr,
+      PRODUCT_VERSION,
+    );
     return cluster;
+  }
+
+  async clientOf({ right }: PageClusterOptions): Promise<ApiClient> {
+    if (right === undefined) return new ApiClient(`unix://${this.socketPath}`);
+    const known = this.rig.store.view.table("nodes").get(SELF_ID)?.description ?? null;
+    const description = known && { ...known, apiAddr: this.#apiAddr };
+    this.#put({ op: "patch", table: "nodes", id: SELF_ID, fields: { description } });
+    const { publicKeyPem: PublicKey, keyPem: key } = newKeyPairSync();
+    const json = { Name: "bob", Role: right.role, Project: right.project, PublicKey };
+    const { body } = await ask(this.socketPath, "POST", "/swarmd/v1/access", { json });
+    const { rootPem: ca, certificatePem: cert } = body as AccessGrant;
+    const client = new ApiClient(`tcp://${this.#apiAddr}`, {
+      tls: { ca, cert, key, trustsAll: false },
+    });
+    await eventually(() => client.get("/nodes"), { what: "the port for remote users" });
+    return client;
   }
 
   get socketPath(): string {

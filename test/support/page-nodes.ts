@@ -10,10 +10,13 @@ import type {
 } from "../../src/model/node/data-path.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import type { NodeUsage } from "../../src/model/node/usage.ts";
+import { SELF_ID } from "./control-rig.ts";
 import { pageFigures, pageIncidents } from "./page-history.ts";
 
 /** The answers of the nodes of a simulated cluster. */
 
+/** The log of a removed task. */
+const KEPT_LOG = Buffer.from('["1000000000","stderr","an error before the first one\\n"]\n');
 const FULL_BYTES = 1_500;
 const TABLE: TableSummary = { services: 10, endpoints: 60, serving: 59, digest: "same" };
 const PROGRAM: ProgramSummary = {
@@ -55,6 +58,23 @@ export class PageNodes implements NodeAsker {
         return {};
       case "probe-run":
         return this.#probe(nodeId);
+      case "measure-volumes":
+        return { volumes: [], room: { bytes: 100 * GIB, files: 1e6 } };
+      case "kept-logs": {
+        const log = {
+          taskId: "removed",
+          service: question.service,
+          slot: 1,
+          fromMs: 1,
+          untilMs: 1,
+        };
+        return { logs: nodeId === SELF_ID ? [{ ...log, bytes: KEPT_LOG.length }] : [] };
+      }
+      case "kept-log":
+        // A page ends inside the line.
+        return {
+          data: KEPT_LOG.subarray(question.offset, question.offset + 30).toString("base64"),
+        };
       case "usage":
         return this.#usage(nodeId);
       case "figures":
@@ -95,22 +115,28 @@ export class PageNodes implements NodeAsker {
 }
 
 const LOGGED = 60;
+/** Lines before those, which only a request for the whole log gets. More than the page keeps. */
+export const OLDER_LINES = 5_300;
 const SLOW_EVERY = 20;
 const LINE_EVERY_MS = 900;
 const NS_PER_MS = 1_000_000n;
 
 /** Logs whose lines contain markup and colour codes. */
 export class PageLogs implements LogSource {
+  readonly #endMs = Date.now();
+
   async *subscribe({ taskIds, options }: LogRequest, signal: AbortSignal) {
-    for (let i = 1; i <= LOGGED; i += 1) {
+    const first = options.tail === -1 && options.sinceMs === 0 ? 1 - OLDER_LINES : 1;
+    for (let i = first; i <= LOGGED; i += 1) {
       const isSlow = i % SLOW_EVERY === 0;
-      const text = isSlow ? "<b>slow</b>: 1204 ms" : `\u001b[32mGET\u001b[0m /cart/${i} 200`;
+      const usual = isSlow ? "<b>slow</b>: 1204 ms" : `\u001b[32mGET\u001b[0m /cart/${i} 200`;
+      const text = i === 1 - OLDER_LINES ? "the <i>first</i> error" : usual;
       yield {
         taskId: taskIds[0] ?? "unknown",
         nodeId: "unknown",
         attrs: {},
         stream: isSlow ? "stderr" : "stdout",
-        timestampNs: String(BigInt(Date.now() - (LOGGED - i) * LINE_EVERY_MS) * NS_PER_MS),
+        timestampNs: String(BigInt(this.#endMs - (LOGGED - i) * LINE_EVERY_MS) * NS_PER_MS),
         data: Buffer.from(`${text}\n`),
       } satisfies LogMessage;
     }

@@ -1,5 +1,6 @@
 import { fnvHash } from "../../src/base/hash.ts";
 import type { NamedVerdict } from "../../src/model/answers/verdict.ts";
+import { isSilent } from "../../src/model/state/serving.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import {
   type DesiredState,
@@ -32,6 +33,8 @@ export interface ServiceView extends ServiceCounts {
   readonly newest: FeedTask | undefined;
   /** Whether it lacks tasks or keeps failing. */
   readonly isShort: boolean;
+  /** Whether it is not a job, and all its replicas have exited with 0 and stay so. */
+  readonly isDone: boolean;
 }
 
 export interface ClusterView {
@@ -39,6 +42,8 @@ export interface ClusterView {
   /** Tasks that have no host yet. */
   readonly waiting: readonly FeedTask[];
   readonly services: ReadonlyMap<string, ServiceView>;
+  /** The names of the hosts of which nobody knows what they run, by id. */
+  readonly silentHosts: ReadonlyMap<string, string>;
 }
 
 /** How the page draws a task. */
@@ -54,6 +59,28 @@ export function taskPhase(task: FeedTask): TaskPhase {
   return state === "running" ? "running" : "starting";
 }
 
+/** Whether the state of the task is only the last report of a host that is silent now. */
+export function isUnknown(task: FeedTask, { silentHosts }: ClusterView): boolean {
+  const isStarted = !["new", "pending"].includes(task.state);
+  return isStarted && !isTerminal(task.state as TaskState) && silentHosts.has(task.nodeId);
+}
+
+/** The names of the silent hosts that have some of these tasks, and so their logs. */
+export function silentHostsOf(tasks: readonly FeedTask[], view: ClusterView): readonly string[] {
+  return [...new Set(tasks.flatMap(({ nodeId }) => view.silentHosts.get(nodeId) ?? []))];
+}
+
+export function stateText(task: FeedTask, view: ClusterView): string {
+  if (isUnknown(task, view)) return "unknown";
+  return task.isStoppedByHand && task.state === "running" ? "stopped" : task.state;
+}
+
+/** Why the state of the task is unknown, or why it has failed or waits. */
+export function reasonText(task: FeedTask, view: ClusterView): string {
+  if (!isUnknown(task, view)) return failureText(task);
+  return `${view.silentHosts.get(task.nodeId)} does not answer. Its last report was: ${task.state}`;
+}
+
 /** Returns an empty string if the task has not failed. */
 export function failureText({ err, exitCode }: FeedTask): string {
   return err || (exitCode === 0 ? "" : `exit code ${exitCode}`);
@@ -64,7 +91,9 @@ export function isJob({ mode }: FeedService): boolean {
 }
 
 /** `2/3`: running and wanted tasks. For a job without any, how its last run has ended. */
-export function countText({ service, running, wanted, newest }: ServiceView): string {
+export function countText({ service, running, wanted, newest, isDone }: ServiceView): string {
+  if (service.isStopped) return running > 0 ? "stopping" : "stopped";
+  if (isDone) return "completed";
   if (!isJob(service) || wanted > 0) return `${running}/${wanted}`;
   if (newest === undefined) return "not run yet";
   if (newest.state === "complete") return "completed";
@@ -84,6 +113,11 @@ export function taskLabel({ slot }: FeedTask, service: FeedService | undefined):
  */
 export function freeOf(all: number, reserved: number, used: number | undefined): number {
   return Math.max(0, all - Math.max(reserved, used ?? 0));
+}
+
+/** A key that is limited to projects gets no figures of hosts, which must not look like a full host. */
+export function hasFigures({ cpus }: FeedNode): boolean {
+  return cpus > 0;
 }
 
 /** The name of a service as the file of its stack has it: `web` of `shop_web`. */
@@ -148,8 +182,15 @@ export function clusterView(picture: Picture, verdicts: readonly NamedVerdict[] 
         const state = states.get(id);
         const isShort = state === "looping" || (count.running < count.wanted && state !== "done");
         const colour = colours.get(name) ?? 0;
-        return [id, { service, colour, shortName, newest: newest.get(id), isShort, ...count }];
+        const isDone = state === "done" && !isJob(service) && count.running === 0;
+        const facts = { service, colour, shortName, newest: newest.get(id), isShort, isDone };
+        return [id, { ...facts, ...count, ...(isDone && { wanted: 0 }) }];
       }),
+    ),
+    silentHosts: new Map(
+      [...tables.node.values()]
+        .filter(({ state }) => isSilent(state))
+        .map(({ id, name }) => [id, name]),
     ),
   };
 }

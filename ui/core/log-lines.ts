@@ -41,6 +41,11 @@ export function mergeLines(
   return keyed.slice(-max).map(({ line }) => line);
 }
 
+/** The text of a line, without colours. */
+export function plainText(text: string): string {
+  return text.trimEnd().replace(ESCAPES, "");
+}
+
 /** Decodes the log of a service or a task that was requested with `timestamps` and `details`. */
 export class LogReader {
   readonly #frames = new FrameDecoder();
@@ -72,14 +77,13 @@ export class LogReader {
     this.#count += 1;
     const [, time = "", details = "", text = ""] = DETAILS.exec(line.trimEnd()) ?? [];
     const taskId = TASK_ID.exec(details)?.[1] ?? "";
-    const plain = taskId === "" ? line.trimEnd() : text;
     // A line without a time stays behind the one before it.
     if (taskId !== "") this.#time = time;
     return {
       number: this.#count,
       isError,
       taskId,
-      text: plain.replace(ESCAPES, ""),
+      text: plainText(taskId === "" ? line : text),
       time: this.#time,
     };
   }

@@ -1,3 +1,4 @@
+import { duration } from "../../src/model/text/durations.ts";
 import type { FeedPort } from "../../src/state/feed/core/objects.ts";
 
 export { bytes, plural, rounded } from "../../src/model/text/amounts.ts";
@@ -20,6 +21,11 @@ export function shortId(id: string): string {
 /** `2026-12-18 17:14:28`, in the time zone of the browser. */
 export function dateTime(ms: number): string {
   return DATE_TIME.format(ms);
+}
+
+/** `3 min ago`. A time that a faster clock has given counts as now. */
+export function ago(ms: number, nowMs: number): string {
+  return `${duration(Math.max(0, nowMs - ms))} ago`;
 }
 
 export function time(ms: number): string {

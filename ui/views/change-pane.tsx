@@ -1,14 +1,18 @@
-import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { TasksPlan } from "../../src/model/answers/service-plan.ts";
-import { plural } from "../core/text.ts";
+import { deepEqual } from "../../src/base/deep-equal.ts";
+import type { Effects } from "../core/plans.ts";
+import { ChangeTable } from "./change-table.tsx";
 
 /** A change that the user confirms after seeing its plan. */
 export interface Change {
   readonly title: string;
-  /** Returns a description of the effects. Changes nothing. */
-  plan(): Promise<ComponentChildren>;
-  make(): Promise<unknown>;
+  /** Reads the cluster, and changes nothing. */
+  plan(): Promise<Plan>;
+}
+
+export interface Plan extends Effects {
+  /** Returns the warnings of the change. */
+  readonly make: () => Promise<readonly string[]>;
 }
 
 interface Props {
@@ -20,68 +24,85 @@ interface Props {
 
 type Step =
   | { readonly kind: "planning" | "making" }
-  | { readonly kind: "planned"; readonly plan: ComponentChildren }
-  | { readonly kind: "failed"; readonly reason: string };
+  | { readonly kind: "planned" | "replanned"; readonly effects: Effects }
+  | { readonly kind: "failed"; readonly reason: string }
+  | { readonly kind: "done"; readonly warnings: readonly string[] };
 
-/** Shows the plan of a change and applies it when the user confirms. */
+/** Shows the plan of a change, and applies it when the user confirms. Give each change its own `key`. */
 export function ChangePane({ change, onClose, onDone = onClose }: Props) {
   const [step, setStep] = useState<Step>({ kind: "planning" });
+  const fail = (error: Error): void => setStep({ kind: "failed", reason: error.message });
   useEffect(() => {
-    change.plan().then(
-      plan => setStep({ kind: "planned", plan }),
-      (error: Error) => setStep({ kind: "failed", reason: error.message }),
-    );
-  }, [change]);
-  const make = (): void => {
+    change.plan().then(({ make, ...effects }) => setStep({ kind: "planned", effects }), fail);
+  }, []);
+  // The plan may have been open for long, so the change is made only if it still has the same effects.
+  const confirm = async (seen: Effects): Promise<void> => {
     setStep({ kind: "making" });
-    change
-      .make()
-      .then(onDone, (error: Error) => setStep({ kind: "failed", reason: error.message }));
+    const { make, ...effects } = await change.plan();
+    if (!deepEqual(effects, seen)) return setStep({ kind: "replanned", effects });
+    const warnings = (await make()).filter(line => !seen.lines.includes(line));
+    if (warnings.length > 0) setStep({ kind: "done", warnings });
+    else onDone();
   };
   return (
-    <section class="card" aria-label={change.title}>
+    <section class="card change" aria-label={change.title}>
       <h2>{change.title}</h2>
       <div role="status">
         {step.kind === "planning" && <p>Planning…</p>}
         {step.kind === "making" && <p>Applying the change…</p>}
         {step.kind === "failed" && <p class="bad">{step.reason}</p>}
-        {step.kind === "planned" && step.plan}
+        {step.kind === "replanned" && (
+          <p>
+            <strong>
+              The cluster has changed meanwhile, so nothing was done. This is the new plan.
+            </strong>
+          </p>
+        )}
+        {step.kind === "done" && (
+          <EffectList effects={{ lines: ["The change is made."], harms: step.warnings }} />
+        )}
+        {"effects" in step && <EffectList effects={step.effects} />}
       </div>
       <p class="tools">
-        {step.kind === "planned" && (
-          <button type="button" class="main" onClick={make}>
+        {"effects" in step && (
+          <button type="button" class="main" onClick={() => confirm(step.effects).catch(fail)}>
             {change.title}
           </button>
         )}
-        <button type="button" onClick={onClose}>
-          Cancel
+        <button
+          type="button"
+          disabled={step.kind === "making"}
+          onClick={step.kind === "done" ? onDone : onClose}
+        >
+          {step.kind === "done" ? "Close" : "Cancel"}
         </button>
       </p>
     </section>
   );
 }
 
-/** Lists the tasks that a change would start, stop and leave waiting. */
-export function Plan({ plan }: { readonly plan: TasksPlan }) {
-  const { nodes, waiting, unfinished } = plan;
-  const sum = (kind: "kept" | "added" | "removed"): number =>
-    nodes.reduce((total, node) => total + node[kind], 0);
-  const changed = nodes.filter(({ added, removed }) => added + removed > 0);
+function EffectList({ effects }: { readonly effects: Effects }) {
+  const { lines, harms = [], hosts = [], settings = [] } = effects;
+  if (lines.length + harms.length + settings.length === 0) return <p>Nothing would change.</p>;
   return (
     <>
-      <p>
-        {plural(sum("added"), "task")} would start, {sum("removed")} would stop, {sum("kept")} would
-        stay as they are.
-      </p>
-      {waiting.map(({ tasks, reason }) => (
-        <p key={reason} class="bad">
-          {plural(tasks, "task")} would wait: {reason}
-        </p>
-      ))}
-      {unfinished && (
-        <p class="bad">The update would not continue until these tasks have a host.</p>
-      )}
-      {changed.length > 0 && (
+      <ul>
+        {lines.map(line => (
+          <li key={line}>{line}</li>
+        ))}
+        {harms.map(line => (
+          <li key={line} class="bad">
+            {line}
+          </li>
+        ))}
+        {settings.map(({ name, changes }) => (
+          <li key={name}>
+            Changed: service {name}
+            <ChangeTable changes={changes} />
+          </li>
+        ))}
+      </ul>
+      {hosts.length > 0 && (
         <table class="plan">
           <thead>
             <tr>
@@ -92,7 +113,7 @@ export function Plan({ plan }: { readonly plan: TasksPlan }) {
             </tr>
           </thead>
           <tbody>
-            {changed.map(({ nodeId, hostname, kept, added, removed }) => (
+            {hosts.map(({ nodeId, hostname, kept, added, removed }) => (
               <tr key={nodeId}>
                 <td>{hostname}</td>
                 <td>{kept}</td>
@@ -105,4 +126,27 @@ export function Plan({ plan }: { readonly plan: TasksPlan }) {
       )}
     </>
   );
+}
+
+export interface Action {
+  /** The text of the button, without its dots. */
+  readonly label: string;
+  readonly change: Change;
+}
+
+/** A button for each change, which shows its plan. */
+export function ActionButtons({
+  actions,
+  onChoice,
+}: {
+  readonly actions: readonly (Action | false)[];
+  readonly onChoice: (change: Change) => void;
+}) {
+  return actions
+    .filter(action => action !== false)
+    .map(({ label, change }) => (
+      <button key={label} type="button" onClick={() => onChoice(change)}>
+        {label}…
+      </button>
+    ));
 }

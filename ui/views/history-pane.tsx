@@ -3,7 +3,12 @@ import { useState } from "preact/hooks";
 import type { ApiService } from "../../cli/types.ts";
 import { listed } from "../../src/base/text.ts";
 import { MS_PER_DAY, MS_PER_HOUR } from "../../src/base/units.ts";
-import { episodesOf, isRoutineBackup, projectOfOwner } from "../../src/model/answers/episodes.ts";
+import {
+  type Episode,
+  episodesOf,
+  isRoutineBackup,
+  projectOfOwner,
+} from "../../src/model/answers/episodes.ts";
 import {
   type IncidentView,
   lengthText,
@@ -112,9 +117,12 @@ function Charts({ series, history }: { readonly series: Series; readonly history
   const [period, setPeriod] = useState<Period | null>(null);
   const { kind, name, owner } = series;
   const related = history.incidents.filter(incident => concerns(incident, owner));
+  // A lasting warning, such as that of a single manager, would cover all other marks.
   const marks = related.filter(
     incident =>
-      !["load", "start", "consequence"].includes(incident.kind) && !isRoutineBackup(incident),
+      !["load", "start", "consequence"].includes(incident.kind) &&
+      !incident.isWarning &&
+      !isRoutineBackup(incident),
   );
   return (
     <article class="card" aria-label={`Charts of ${name}`}>
@@ -197,6 +205,13 @@ function PastLog({ service, range }: { readonly service: string; readonly range:
   );
 }
 
+/** The colour is that of the last part that is more than a load or a warning. */
+function classOf(episode: Episode): string {
+  const { kind, isWarning } =
+    episode.further.findLast(part => part.kind !== "load" && !part.isWarning) ?? episode;
+  return `of-${isWarning ? "warning" : kind}`;
+}
+
 /** The newest first. */
 function Incidents({ incidents }: { readonly incidents: readonly IncidentView[] }) {
   const [shown, setShown] = useState(INCIDENTS_SHOWN);
@@ -204,10 +219,7 @@ function Incidents({ incidents }: { readonly incidents: readonly IncidentView[] 
   return (
     <ul class="incidents">
       {episodes.slice(0, shown).map(episode => (
-        <li
-          key={`${episode.atMs} ${episode.text}`}
-          class={`of-${(episode.further.findLast(({ kind }) => kind !== "load") ?? episode).kind}`}
-        >
+        <li key={`${episode.atMs} ${episode.text}`} class={classOf(episode)}>
           <small>
             {dateTime(episode.atMs)} {lengthText(episode)}
           </small>

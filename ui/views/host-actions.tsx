@@ -1,54 +1,104 @@
 import { useState } from "preact/hooks";
 import type { ApiNode } from "../../cli/types.ts";
-import type { Availability, NodeRole } from "../../src/model/state/rows.ts";
+import { listed } from "../../src/base/text.ts";
+import { lossLines, type NodePlan } from "../../src/model/answers/service-plan.ts";
+import type { Availability } from "../../src/model/state/rows.ts";
 import type { FeedNode } from "../../src/state/feed/core/objects.ts";
 import { call, callOwn } from "../access.ts";
+import { taskEffects } from "../core/plans.ts";
 import { quorumText } from "../core/quorum.ts";
-import { type Change, ChangePane, Plan } from "./change-pane.tsx";
+import { ActionButtons, type Change, ChangePane } from "./change-pane.tsx";
 
 interface Props {
   readonly node: FeedNode;
   /** Number of managers in the cluster. */
   readonly managers: number;
+  /** Whether services use volumes on the host. */
+  readonly hasData: boolean;
 }
 
 /** Buttons that change a host's part in the cluster, for `swarmd ui --write`. */
-export function HostActions({ node, managers }: Props) {
+export function HostActions({ node, managers, hasData }: Props) {
   const [change, setChange] = useState<Change | null>(null);
   if (change !== null) return <ChangePane change={change} onClose={() => setChange(null)} />;
-  const isManager = node.role === "manager";
-  const next: Availability = node.availability === "active" ? "drain" : "active";
-  const move = (): void => {
-    setChange({
-      title: next === "drain" ? `Drain ${node.name}` : `Activate ${node.name}`,
-      plan: async () => {
-        const input = { params: { ref: node.id }, query: { availability: next } };
-        return <Plan plan={await callOwn("POST /swarmd/v1/nodes/{ref}/plan", input)} />;
-      },
-      make: () => update(node.id, { Availability: next }),
-    });
-  };
-  const turn = (): void => {
-    const Role: NodeRole = isManager ? "worker" : "manager";
-    setChange({
-      title: isManager ? `Demote ${node.name}` : `Promote ${node.name}`,
-      plan: async () => <p>{quorumText(managers, isManager ? managers - 1 : managers + 1)}</p>,
-      make: () => update(node.id, { Role }),
-    });
-  };
+  const isActive = node.availability === "active";
+  const actions = [
+    isActive && { label: "Drain", change: availabilityChange("Drain", node, "drain") },
+    !isActive && { label: "Activate", change: availabilityChange("Activate", node, "active") },
+    hasData &&
+      node.state === "ready" && { label: "Move the data and drain", change: drainWithData(node) },
+    { label: node.role === "manager" ? "Demote" : "Promote", change: roleChange(node, managers) },
+  ];
   return (
     <div class="tools">
-      <button type="button" onClick={move}>
-        {next === "drain" ? "Drain…" : "Activate…"}
-      </button>
-      <button type="button" onClick={turn}>
-        {isManager ? "Demote…" : "Promote…"}
-      </button>
+      <ActionButtons actions={actions} onChoice={setChange} />
     </div>
   );
 }
 
-async function update(id: string, fields: Partial<ApiNode["Spec"]>): Promise<unknown> {
+function planOf({ id: ref }: FeedNode, availability: Availability): Promise<NodePlan> {
+  return callOwn("POST /swarmd/v1/nodes/{ref}/plan", { params: { ref }, query: { availability } });
+}
+
+function availabilityChange(verb: string, node: FeedNode, Availability: Availability): Change {
+  return {
+    title: `${verb} ${node.name}`,
+    plan: async () => ({
+      ...taskEffects(await planOf(node, Availability)),
+      make: () => update(node, { Availability }),
+    }),
+  };
+}
+
+/** The leader drains the host when the moves are done. */
+function drainWithData(node: FeedNode): Change {
+  const move = (plan: boolean) =>
+    callOwn("POST /swarmd/v1/nodes/{ref}/move-data", { params: { ref: node.id }, query: { plan } });
+  return {
+    title: `Move the data, and drain ${node.name}`,
+    plan: async () => {
+      const [moves, drain] = await Promise.all([move(true), planOf(node, "drain")]);
+      if (moves.length === 0) throw new Error(`No volume of ${node.name} can be moved.`);
+      const moved = new Set(moves.flatMap(({ volumes }) => volumes));
+      const following = new Set(moves.flatMap(({ services }) => services));
+      const stranded = drain.stopping.filter(
+        name => !drain.starting.includes(name) && !following.has(name),
+      );
+      return {
+        lines: moves.map(
+          ({ volumes, to, services }) =>
+            `Moving ${listed(volumes)} to ${to}` +
+            (services.length > 0 ? `, with a restart of ${listed(services)}` : ""),
+        ),
+        harms: [
+          ...moves.flatMap(({ to, replaced }) =>
+            replaced.map(name => `This replaces the old data of ${to}/${name}`),
+          ),
+          ...lossLines({
+            leftBehind: drain.leftBehind?.filter(({ name }) => !moved.has(name)) ?? [],
+            recreated: [...new Set([...drain.recreated, ...following])],
+          }),
+          ...stranded.map(name => `${name} will stop on ${node.name}, and start on no other host`),
+        ],
+        make: () => move(false).then(() => []),
+      };
+    },
+  };
+}
+
+function roleChange(node: FeedNode, managers: number): Change {
+  const isManager = node.role === "manager";
+  return {
+    title: `${isManager ? "Demote" : "Promote"} ${node.name}`,
+    plan: async () => ({
+      lines: [quorumText(managers, isManager ? managers - 1 : managers + 1)],
+      make: () => update(node, { Role: isManager ? "worker" : "manager" }),
+    }),
+  };
+}
+
+async function update({ id }: FeedNode, fields: Partial<ApiNode["Spec"]>): Promise<[]> {
   const { Spec, Version } = await call<ApiNode>("GET", `/nodes/${id}`);
-  return call("POST", `/nodes/${id}/update?version=${Version.Index}`, { ...Spec, ...fields });
+  await call("POST", `/nodes/${id}/update?version=${Version.Index}`, { ...Spec, ...fields });
+  return [];
 }

@@ -1,7 +1,15 @@
 import { Component } from "preact";
 import { useContext } from "preact/hooks";
 import type { FeedTask } from "../../src/state/feed/core/objects.ts";
-import { type ClusterView, freeOf, type HostView, taskLabel, taskPhase } from "../core/cluster.ts";
+import {
+  type ClusterView,
+  freeOf,
+  type HostView,
+  hasFigures,
+  stateText,
+  taskLabel,
+  taskPhase,
+} from "../core/cluster.ts";
 import { matches } from "../core/filter.ts";
 import { bytes, plural, rounded } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
@@ -43,7 +51,7 @@ export function HostMap({ view, filter }: MapProps) {
         <Host key={host.node.id} host={host} view={view} isNamed={isNamed} />
       ))}
       {shown.length === 0 && <p>No host or service matches the filter.</p>}
-      <p class="legend">
+      <p class="legend" hidden={!hosts.some(({ node }) => hasFigures(node))}>
         <span class="track">
           <i />
           <b />
@@ -91,7 +99,7 @@ class Host extends Component<HostProps> {
           </a>
           <small title={node.message}>{tagOf(host)}</small>
         </h3>
-        <Room host={host} isNamed={isNamed} />
+        {hasFigures(node) && <Room host={host} isNamed={isNamed} />}
         <Tasks tasks={tasks} view={view} isNamed={isNamed} />
       </article>
     );
@@ -183,6 +191,7 @@ function Tasks({ tasks, view, isNamed }: TasksProps) {
         const found = view.services.get(task.serviceId);
         const label = taskLabel(task, found?.service);
         const phase = taskPhase(task);
+        const state = stateText(task, view);
         return (
           <li key={task.id}>
             <a
@@ -190,14 +199,14 @@ function Tasks({ tasks, view, isNamed }: TasksProps) {
               data-service={task.serviceId}
               href={`#/tasks/${task.id}`}
               tabIndex={-1}
-              title={`${label}: ${task.state}${task.err === "" ? "" : `\n${task.err}`}`}
+              title={`${label}: ${state}${task.err === "" ? "" : `\n${task.err}`}`}
             >
               {isNamed && (
                 <>
                   <span class="name">
                     {taskLabel(task, found && { ...found.service, name: found.shortName })}
                   </span>{" "}
-                  <small>{phase === "running" ? "" : task.state}</small>
+                  <small>{phase === "running" && state === "running" ? "" : state}</small>
                 </>
               )}
             </a>

@@ -3,7 +3,7 @@ import { mayFail } from "../core/quorum.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 import { Commands, Fact, HostLink } from "./parts.tsx";
 
-const ASK_EVERY_MS = 2_000;
+const RENEWAL = { everyMs: 2_000 };
 
 /** A manager as the leader knows it. */
 interface ManagerInfo {
@@ -16,15 +16,9 @@ interface ManagerInfo {
   readonly lagEntries?: number;
 }
 
-interface Props {
-  readonly view: ClusterView;
-  readonly nowMs: number;
-}
-
-export function ManagersPage({ view, nowMs }: Props) {
-  const turn = Math.floor(nowMs / ASK_EVERY_MS);
-  const { value: managers, error } = useOwnAnswer("GET /swarmd/v1/managers", {}, turn);
-  const { value: status } = useOwnAnswer("GET /swarmd/v1/status", {}, turn);
+export function ManagersPage({ view }: { readonly view: ClusterView }) {
+  const { value: managers, error } = useOwnAnswer("GET /swarmd/v1/managers", {}, RENEWAL);
+  const { value: status } = useOwnAnswer("GET /swarmd/v1/status", {}, RENEWAL);
   const voters = (managers ?? []).filter(({ voter }) => voter);
   const reachable = voters.filter(manager => manager.reachable).length;
   const left = mayFail(voters.length) - (voters.length - reachable);

@@ -149,7 +149,7 @@ export function NetworkPage({ network, nowMs }: NetworkProps) {
   const { value, error } = useOwnAnswer(
     "GET /swarmd/v1/networks/{ref}",
     { params },
-    Math.floor(nowMs / ASK_EVERY_MS),
+    { everyMs: ASK_EVERY_MS },
   );
   return (
     <>

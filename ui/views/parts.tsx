@@ -2,7 +2,14 @@ import type { ComponentChildren } from "preact";
 import { useContext, useState } from "preact/hooks";
 import { duration } from "../../src/model/text/durations.ts";
 import type { FeedTask } from "../../src/state/feed/core/objects.ts";
-import { type ClusterView, failureText, taskLabel, taskPhase } from "../core/cluster.ts";
+import {
+  type ClusterView,
+  isUnknown,
+  reasonText,
+  stateText,
+  taskLabel,
+  taskPhase,
+} from "../core/cluster.ts";
 import { bytes } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
 
@@ -51,6 +58,7 @@ export function TaskTable({ tasks, view, nowMs, isOfHost = false }: TaskTablePro
         {tasks.map(task => {
           const found = view.services.get(task.serviceId);
           const phase = taskPhase(task);
+          const isLost = isUnknown(task, view);
           const used = usage.tasks.get(task.id);
           const title = taskLabel(task, found?.service);
           const link = `#/tasks/${task.id}`;
@@ -66,9 +74,9 @@ export function TaskTable({ tasks, view, nowMs, isOfHost = false }: TaskTablePro
                   <HostLink id={task.nodeId} view={view} />
                 </td>
               )}
-              <td class={phase === "failed" ? "bad" : ""}>{task.state}</td>
+              <td class={phase === "failed" || isLost ? "bad" : ""}>{stateText(task, view)}</td>
               <td class="number" data-label="for">
-                {duration(nowMs - task.sinceMs)}
+                {!isLost && duration(nowMs - task.sinceMs)}
               </td>
               <td class="number" data-label="CPU">
                 {used?.cpus.toFixed(2)}
@@ -77,7 +85,7 @@ export function TaskTable({ tasks, view, nowMs, isOfHost = false }: TaskTablePro
                 {used && bytes(used.memoryBytes)}
               </td>
               <td class="long">
-                <bdi>{failureText(task)}</bdi>
+                <bdi>{reasonText(task, view)}</bdi>
               </td>
             </tr>
           );
@@ -119,6 +127,16 @@ export function Command({ text }: { readonly text: string }) {
         {state}
       </button>
     </div>
+  );
+}
+
+/** Says why something is missing from the page, so that it does not look as if there were nothing. */
+export function Unread({ what, error }: { readonly what: string; readonly error: string }) {
+  if (error === "") return null;
+  return (
+    <p class="card urgent">
+      {what} cannot be read: {error}
+    </p>
   );
 }
 

@@ -1,16 +1,25 @@
-import { byCause } from "../../src/model/answers/problem.ts";
+import { groupsOf, needsAttention, type Problem } from "../../src/model/answers/problem.ts";
+import { plural } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
-import { useRounds } from "../use-rounds.ts";
+import { Unread } from "./parts.tsx";
 
 const SHOWN = 6;
-const EVERY_MS = 3_000;
+const RENEWAL = { everyMs: 3_000 };
 
 export function Problems() {
-  const problems = useOwnAnswer("GET /swarmd/v1/problems", {}, useRounds(EVERY_MS)).value ?? [];
-  if (problems.length === 0) return null;
-  const items = byCause(problems).map(({ key, level, text, detail, link }) => (
-    <li key={key} class={level}>
-      <a href={link}>{text}</a> <bdi title={detail}>{detail}</bdi>
+  const { value, error } = useOwnAnswer("GET /swarmd/v1/problems", {}, RENEWAL);
+  if (!value?.length) return <Unread what="The problems" error={error} />;
+  const items = groupsOf(value).map(({ problem, consequences }) => (
+    <li key={problem.key} class={problem.level}>
+      <Line problem={problem} />
+      {consequences.length > 0 && (
+        <details>
+          <summary>{plural(consequences.length, "consequence")}</summary>
+          {consequences.map(consequence => (
+            <Line key={consequence.key} problem={consequence} />
+          ))}
+        </details>
+      )}
     </li>
   ));
   return (
@@ -23,5 +32,19 @@ export function Problems() {
         </details>
       )}
     </section>
+  );
+}
+
+function Line({ problem }: { readonly problem: Problem }) {
+  const { text, detail, link, command } = problem;
+  return (
+    <p>
+      <a href={link}>{text}</a> <bdi>{detail}</bdi>{" "}
+      {needsAttention(problem) && (
+        <small class="next">
+          Next: <code>{command}</code>
+        </small>
+      )}
+    </p>
   );
 }

@@ -1,26 +1,15 @@
-import { duration } from "../../src/model/text/durations.ts";
-import { protectionOf } from "../core/protection.ts";
-import type { StackView } from "../core/stacks.ts";
-import { useOwnAnswer } from "../use-answer.ts";
-import { useRounds } from "../use-rounds.ts";
+import { listed } from "../../src/base/text.ts";
+import type { ProjectSummary, Protection } from "../../src/model/answers/project-summary.ts";
+import { ago } from "../core/text.ts";
 import { stackLink } from "./service-list.tsx";
 
-const EVERY_MS = 15_000;
-
-export function ProjectTable({
-  stacks,
-  nowMs,
-}: {
-  readonly stacks: readonly StackView[];
+interface Props {
+  readonly projects: readonly ProjectSummary[];
   readonly nowMs: number;
-}) {
-  const round = useRounds(EVERY_MS);
-  const volumes = useOwnAnswer(
-    "GET /swarmd/v1/volumes",
-    { query: { all: true, quick: true } },
-    round,
-  ).value;
-  const bucket = useOwnAnswer("GET /swarmd/v1/bucket", {}, round).value;
+}
+
+export function ProjectTable({ projects, nowMs }: Props) {
+  if (projects.length === 0) return null;
   return (
     <section aria-label="Projects">
       <table class="rows">
@@ -33,53 +22,45 @@ export function ProjectTable({
           </tr>
         </thead>
         <tbody>
-          {stacks.map(({ name, services }) => {
-            const own = volumes?.filter(volume =>
-              services.some(({ service }) => service.name === volume.service),
-            );
-            const { backedUpAtMs, text, isAtRisk } =
-              (own && bucket && protectionOf(own, bucket.backups)) ?? {};
-            return (
-              <tr key={name}>
-                <td class="first">
-                  <a href={stackLink(name)}>{name}</a>
-                </td>
-                <LastRelease name={name} round={round} nowMs={nowMs} />
-                <td data-label="backup">
-                  {backedUpAtMs ? `${duration(nowMs - backedUpAtMs)} ago` : text && "none"}
-                </td>
-                <td class={isAtRisk ? "bad" : ""} data-label="if a host is lost,">
-                  {text}
-                </td>
-              </tr>
-            );
-          })}
+          {projects.map(project => (
+            <tr key={project.name}>
+              <td class="first">
+                <a href={stackLink(project.name)}>{project.name}</a>
+              </td>
+              <LastRelease project={project} nowMs={nowMs} />
+              <td data-label="backup">{backupText(project.protection, nowMs)}</td>
+              <td class={project.protection.isAtRisk ? "bad" : ""} data-label="if a host is lost,">
+                {project.protection.text}
+              </td>
+            </tr>
+          ))}
         </tbody>
       </table>
     </section>
   );
 }
 
+function backupText({ backedUpAtMs, unsaved }: Protection, nowMs: number): string {
+  if (backedUpAtMs === null) return "none";
+  return ago(backedUpAtMs, nowMs) + (unsaved.length > 0 ? `, without ${listed(unsaved)}` : "");
+}
+
 function LastRelease({
-  name,
-  round,
+  project,
   nowMs,
 }: {
-  readonly name: string;
-  readonly round: number;
+  readonly project: ProjectSummary;
   readonly nowMs: number;
 }) {
-  const last = useOwnAnswer(
-    "GET /swarmd/v1/stacks/{name}/releases",
-    { params: { name } },
-    round,
-  ).value?.releases.at(-1);
-  if (last === undefined) return <td />;
+  const { release, current } = project;
+  if (release === null) return <td />;
+  const { number, state, atMs, by } = release;
   return (
-    <td class={last.failure ? "bad" : ""} data-label="release">
-      {last.number}, {last.state}{" "}
+    <td class={state === "failed" || state === "rolled back" ? "bad" : ""} data-label="release">
+      {number}, {state}
+      {current !== number && current > 0 && `: release ${current} runs`}{" "}
       <small>
-        {duration(nowMs - last.atMs)} ago by {last.by}
+        {ago(atMs, nowMs)} by {by}
       </small>
     </td>
   );

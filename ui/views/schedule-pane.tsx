@@ -21,7 +21,7 @@ export function SchedulePane({ service, tasks, nowMs }: Props) {
   const { value, error } = useOwnAnswer(
     "GET /swarmd/v1/cron",
     { query: { service: service.id } },
-    version,
+    { version },
   );
   const job = value?.[0];
   if (job === undefined) return error === "" ? null : <p class="card urgent">{error}</p>;
@@ -64,9 +64,13 @@ function ScheduleActions({ job }: { readonly job: CronJob }) {
         const propose = (): void =>
           setChange({
             title,
-            plan: () => Promise.resolve(<p>{effect}</p>),
-            make: () =>
-              callOwn(`POST /swarmd/v1/cron/{ref}/${action}`, { params: { ref: job.id } }),
+            plan: async () => ({
+              lines: [effect],
+              make: () =>
+                callOwn(`POST /swarmd/v1/cron/{ref}/${action}`, { params: { ref: job.id } }).then(
+                  () => [],
+                ),
+            }),
           });
         return (
           <button key={action} type="button" onClick={propose}>

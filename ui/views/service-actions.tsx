@@ -1,33 +1,61 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ApiService } from "../../cli/types.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
-import { withImage, withReplicas } from "../../src/model/service/edit-spec.ts";
-import { restarted } from "../../src/model/service/kept-containers.ts";
+import { recreated, withImage, withReplicas } from "../../src/model/service/edit-spec.ts";
 import { isProjectImage } from "../../src/model/service/options/project-files.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { specChanges } from "../../src/model/service/spec-changes.ts";
 import { call, callOwn } from "../access.ts";
+import type { ServiceView } from "../core/cluster.ts";
+import { taskEffects } from "../core/plans.ts";
 import { imageName } from "../core/text.ts";
-import { type Change, ChangePane, Plan } from "./change-pane.tsx";
+import { ActionButtons, type Change, ChangePane } from "./change-pane.tsx";
+import { projectAction, projectScale } from "./project-changes.ts";
+import { stackLink } from "./service-list.tsx";
 
 type Form = "scale" | "image";
+const SAME_IMAGE = "registryAuthFrom=spec";
 /** An image that only this manager has goes to all nodes. */
 const NEW_IMAGE = "registryAuthFrom=spec&ownImage=true";
+const ROLLBACK = "rollback=previous";
 
 const LABELS = { scale: "Replicas", image: "Image" } as const;
 
+interface Props {
+  readonly found: ServiceView;
+  readonly full: ApiService;
+}
+
 /** Buttons that change a service, for `swarmd ui --write`. */
-export function ServiceActions({ service }: { readonly service: ApiService }) {
+export function ServiceActions({ found, full }: Props) {
   const [form, setForm] = useState<Form | null>(null);
   const [change, setChange] = useState<Change | null>(null);
-  const { Spec: spec, PreviousSpec: previous } = service;
-  const { mode, replicas, image, main } = readService(spec);
-  const propose = (title: string, next: ServiceSpec, query = "registryAuthFrom=spec"): void => {
+  if (change !== null) return <ChangePane change={change} onClose={() => setChange(null)} />;
+  const { id, name, stack, isCompose, isStopped } = found.service;
+  const { mode, replicas, image, main } = readService(full.Spec);
+  const propose = (next: Change): void => {
     setForm(null);
-    setChange(changeOf(service, title, next, query));
+    setChange(next);
   };
-  if (change !== null) {
-    return <ChangePane key={change.title} change={change} onClose={() => setChange(null)} />;
-  }
+  const scale = (count: number): Change =>
+    isCompose
+      ? projectScale(stack, name, count)
+      : update(id, `Scale to ${count}`, ({ Spec }) => withReplicas(Spec, count));
+  const newImage = (value: string): Change =>
+    update(id, `Change the image to ${value}`, ({ Spec }) => withImage(Spec, value), NEW_IMAGE);
+  const actions = isCompose
+    ? [
+        !isStopped && projectAction("Stop", stack, name),
+        (isStopped || found.isShort || found.isDone) && projectAction("Start", stack, name),
+        !isStopped && projectAction("Restart", stack, name),
+      ]
+    : [
+        { label: "Restart", change: update(id, "Restart all tasks", forced) },
+        full.PreviousSpec !== undefined && {
+          label: "Roll back",
+          change: update(id, "Roll back", previous, ROLLBACK),
+        },
+      ];
   return (
     <div class="tools">
       {mode === "replicated" && main === null && (
@@ -41,52 +69,55 @@ export function ServiceActions({ service }: { readonly service: ApiService }) {
           New image…
         </button>
       )}
-      <button type="button" onClick={() => propose("Restart all tasks", restarted(spec))}>
-        Restart…
-      </button>
-      {previous !== undefined && (
-        <button
-          type="button"
-          onClick={() => propose(rollbackTitle(spec, previous), previous, "rollback=previous")}
-        >
-          Roll back…
-        </button>
-      )}
+      <ActionButtons actions={actions} onChoice={propose} />
+      {isCompose && <a href={stackLink(stack)}>Roll back to a release of {stack}</a>}
       {form !== null && (
         <ValueForm
           key={form}
           form={form}
           value={form === "scale" ? `${replicas}` : image}
           onCancel={() => setForm(null)}
-          onValue={value => {
-            if (form === "scale") propose(`Scale to ${value}`, withReplicas(spec, Number(value)));
-            else propose(`Change the image to ${value}`, withImage(spec, value), NEW_IMAGE);
-          }}
+          onValue={value => propose(form === "scale" ? scale(Number(value)) : newImage(value))}
         />
       )}
     </div>
   );
 }
 
-/** Names the image that returns, if it is another one. */
-function rollbackTitle(spec: ServiceSpec, previous: ServiceSpec): string {
-  const [now = "", before = ""] = [spec, previous].map(version =>
-    imageName(readService(version).image),
-  );
-  return now === before ? "Roll back" : `Roll back to ${before}`;
+function forced({ Spec }: ApiService): ServiceSpec {
+  return recreated(Spec);
 }
 
-function changeOf(service: ApiService, title: string, next: ServiceSpec, query: string): Change {
-  const { ID: id, Version, Spec } = service;
-  // For a rollback the daemon takes the previous spec by itself.
-  const body = query.startsWith("rollback") ? Spec : next;
+function previous({ PreviousSpec }: ApiService): ServiceSpec {
+  if (PreviousSpec === undefined) throw new Error("The service has no previous version.");
+  return PreviousSpec;
+}
+
+/** An update through Docker's API. It starts from the spec that the service has at the time of the plan. */
+function update(
+  id: string,
+  title: string,
+  edit: (service: ApiService) => ServiceSpec,
+  query = SAME_IMAGE,
+): Change {
   return {
     title,
     plan: async () => {
+      const service = await call<ApiService>("GET", `/services/${id}`);
+      const { Spec, Version } = service;
+      const next = edit(service);
       const plan = await callOwn("POST /swarmd/v1/plan", { query: { service: id }, body: next });
-      return <Plan plan={plan} />;
+      // For a rollback the daemon takes the previous spec by itself.
+      const body = query === ROLLBACK ? Spec : next;
+      return {
+        ...taskEffects(plan),
+        settings: edit === forced ? [] : [{ name: Spec.Name, changes: specChanges(Spec, next) }],
+        make: async () => {
+          const path = `/services/${id}/update?version=${Version.Index}&${query}`;
+          return (await call<{ Warnings?: string[] | null }>("POST", path, body)).Warnings ?? [];
+        },
+      };
     },
-    make: () => call("POST", `/services/${id}/update?version=${Version.Index}&${query}`, body),
   };
 }
 

@@ -1,3 +1,4 @@
+import type { ProjectSummary } from "../../src/model/answers/project-summary.ts";
 import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { type ClusterView, countText, nameInStack, type ServiceView } from "../core/cluster.ts";
 import { matches } from "../core/filter.ts";
@@ -6,18 +7,22 @@ import { emphasise } from "../emphasis.ts";
 
 interface Props {
   readonly view: ClusterView;
+  readonly projects: readonly ProjectSummary[];
   readonly filter: string;
   /** Id of the service whose page is open. */
   readonly chosen: string;
 }
 
 /** Lists the services by stack and explains the colours of the tasks. */
-export function ServiceList({ view, filter, chosen }: Props) {
+export function ServiceList({ view, projects, filter, chosen }: Props) {
   const all = [...view.services.values()];
   const found = all.filter(({ service }) => matches(filter, service.name, service.image));
   // If no service matches, the filter is meant for hosts.
   const shown = found.length === 0 ? all : found;
-  const stacks = stacksOf(shown);
+  const stacks = stacksOf(
+    shown,
+    projects.filter(({ name, isDown }) => isDown && matches(filter, name)),
+  );
   return (
     <nav class="services" aria-label="Services" onMouseLeave={() => emphasise("")}>
       <h2>
@@ -30,7 +35,7 @@ export function ServiceList({ view, filter, chosen }: Props) {
         <section key={name}>
           {name !== "" && (
             <h3 title={name}>
-              <a href={stackLink(name)}>{name}</a>
+              <a href={stackLink(name)}>{name}</a> {services.length === 0 && <small>down</small>}
             </h3>
           )}
           {name === "" && stacks.length > 1 && <h3>No stack</h3>}

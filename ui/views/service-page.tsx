@@ -10,9 +10,11 @@ import type { FeedService, FeedTask } from "../../src/state/feed/core/objects.ts
 import { mayWrite } from "../access.ts";
 import {
   type ClusterView,
+  countText,
   failureText,
   isJob,
   type ServiceView,
+  silentHostsOf,
   taskPhase,
 } from "../core/cluster.ts";
 import { type Rollout, rolloutOf } from "../core/rollout.ts";
@@ -42,12 +44,11 @@ interface Props {
 
 const SCALING_EVERY_MS = 15_000;
 
-function Scaling({ id, nowMs }: { readonly id: string; readonly nowMs: number }) {
-  const round = Math.floor(nowMs / SCALING_EVERY_MS);
+function Scaling({ id }: { readonly id: string }) {
   const { value, error } = useOwnAnswer(
     "GET /swarmd/v1/scaling",
     { query: { service: id } },
-    round,
+    { everyMs: SCALING_EVERY_MS },
   );
   return <Fact name="Replicas by load">{value?.[0]?.text ?? error}</Fact>;
 }
@@ -55,7 +56,7 @@ function Scaling({ id, nowMs }: { readonly id: string; readonly nowMs: number })
 export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: Props) {
   const { service, colour, running, notReady, wanted, isShort } = found;
   const path = `/services/${service.id}`;
-  const { value: full, error } = useAnswer<ApiService>(path, `${service.updatedAtMs}`);
+  const { value: full, error } = useAnswer<ApiService>(path, { version: service.updatedAtMs });
   const rollout = full === null ? null : rolloutOf(service, full.Spec, tasks);
   const sorted = [...tasks].sort((a, b) => a.slot - b.slot || b.createdAtMs - a.createdAtMs);
   const isPast = (task: FeedTask): boolean =>
@@ -67,12 +68,11 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
       </h1>
       <dl class="summary">
         <Fact name="Running" isBad={isShort}>
-          {running} {!isJob(service) && <small>of {wanted}</small>}
+          {service.isStopped || found.isDone ? countText(found) : running}
+          {!isJob(service) && wanted > 0 && <small> of {wanted}</small>}
           {notReady > 0 && <small> ({notReady} not ready)</small>}
         </Fact>
-        {full !== null && activeScale(full.Spec) !== null && (
-          <Scaling id={service.id} nowMs={nowMs} />
-        )}
+        {full !== null && activeScale(full.Spec) !== null && <Scaling id={service.id} />}
         <Fact name="Image">{listedImage(service.image, service.name)}</Fact>
         <Fact name="Mode">{service.mode}</Fact>
         {service.sites === undefined ? null : (
@@ -106,7 +106,7 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
           </Fact>
         )}
       </dl>
-      {mayWrite() && full !== null && <ServiceActions key={service.id} service={full} />}
+      {mayWrite() && full !== null && <ServiceActions key={service.id} found={found} full={full} />}
       {error !== "" && <p class="trouble">{error}</p>}
       {full !== null && readService(full.Spec).schedule !== null && (
         <SchedulePane service={service} tasks={tasks} nowMs={nowMs} />
@@ -126,8 +126,10 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
         <LogPane
           key={path}
           path={path}
+          service={service.name}
           isTerminal={readService(full.Spec).container.TTY === true}
           nameOf={taskId => slotName(tasks, taskId)}
+          silentHosts={silentHostsOf(tasks, view)}
         />
       )}
       <Commands

@@ -1,13 +1,17 @@
 import { listedImage } from "../../src/model/service/options/project-files.ts";
+import { composeCommand } from "../../src/model/text/compose-commands.ts";
+import type { Picture } from "../../src/state/feed/core/picture.ts";
 import { mayWrite } from "../access.ts";
-import { countText, nameInStack, type ServiceView } from "../core/cluster.ts";
-import type { StackView } from "../core/stacks.ts";
+import { countText, nameInStack } from "../core/cluster.ts";
+import { isDown, type StackView } from "../core/stacks.ts";
 import { portText } from "../core/text.ts";
-import { Commands, Missing } from "./parts.tsx";
+import { Backups } from "./backups.tsx";
+import { Commands } from "./parts.tsx";
 import { stackLink } from "./service-list.tsx";
 import { SiteLinks } from "./site-links.tsx";
-import { StackActions } from "./stack-actions.tsx";
+import { ProjectActions, StackActions } from "./stack-actions.tsx";
 import { StackReleases } from "./stack-releases.tsx";
+import { useVolumes, Volumes } from "./volumes.tsx";
 
 interface Props {
   readonly stacks: readonly StackView[];
@@ -18,17 +22,17 @@ export function ServicesPage({ stacks }: Props) {
   return (
     <>
       <h1>Services</h1>
-      {mayWrite() && <StackActions stack="" isCompose={false} />}
+      {mayWrite() && <StackActions stack="" />}
       {stacks.length === 0 && <p class="quiet">None.</p>}
-      {stacks.map(({ name, services }) => (
-        <section key={name}>
-          {name !== "" && (
+      {stacks.map(stack => (
+        <section key={stack.name}>
+          {stack.name !== "" && (
             <h2>
-              <a href={stackLink(name)}>{name}</a>
+              <a href={stackLink(stack.name)}>{stack.name}</a>
             </h2>
           )}
-          {name === "" && stacks.length > 1 && <h2>No stack</h2>}
-          <ServiceTable services={services} />
+          {stack.name === "" && stacks.length > 1 && <h2>No stack</h2>}
+          <ServiceTable stack={stack} />
         </section>
       ))}
       <Commands lines={["swarmd service ls", "swarmd stack ls"]} />
@@ -36,29 +40,52 @@ export function ServicesPage({ stacks }: Props) {
   );
 }
 
-export function StackPage({ stack }: { readonly stack: StackView | undefined }) {
-  if (stack === undefined) return <Missing what="stack" />;
-  const isCompose = stack.services.some(({ service }) => service.isCompose);
+interface StackProps {
+  readonly stack: StackView;
+  readonly picture: Picture;
+  readonly nowMs: number;
+}
+
+export function StackPage({ stack, picture, nowMs }: StackProps) {
+  const { name, services, summary } = stack;
+  const isCompose = summary?.isCompose || services.some(({ service }) => service.isCompose);
+  const data = summary?.data ?? [];
+  const volumes = useVolumes();
   return (
     <>
       <h1>
-        {stack.name} <small>{isCompose ? "compose project" : "stack"}</small>
+        {name} <small>{isCompose ? "compose project" : "stack"}</small>
       </h1>
-      {mayWrite() && <StackActions key={stack.name} stack={stack.name} isCompose={isCompose} />}
+      {mayWrite() && (isCompose ? <ProjectActions stack={stack} /> : <StackActions stack={name} />)}
       <section>
-        <ServiceTable services={stack.services} />
+        <ServiceTable stack={stack} />
       </section>
       <StackReleases
-        key={stack.name}
-        stack={stack.name}
-        version={stack.services.map(({ service }) => service.specVersion).join()}
+        stack={name}
+        picture={picture}
+        version={services.map(({ service }) => service.specVersion).join()}
       />
-      <Commands lines={[`swarmd stack ps --no-trunc ${stack.name}`]} />
+      {data.length > 0 && (
+        <>
+          <Volumes volumes={volumes} isShown={volume => data.includes(volume.name)} nowMs={nowMs} />
+          <Backups names={data} stack={name} nowMs={nowMs} />
+        </>
+      )}
+      <Commands lines={[`swarmd stack ps --no-trunc ${name}`, `swarmd stack history ${name}`]} />
     </>
   );
 }
 
-function ServiceTable({ services }: { readonly services: readonly ServiceView[] }) {
+function ServiceTable({ stack }: { readonly stack: StackView }) {
+  const { name, services } = stack;
+  if (isDown(stack) && services.length === 0) {
+    return (
+      <p class="card">
+        The project is down. Its releases and volumes stay, and{" "}
+        <code>{composeCommand(name, "rollback")}</code> brings it back.
+      </p>
+    );
+  }
   return (
     <table class="rows aligned">
       <thead>

@@ -1,9 +1,10 @@
 import { useState } from "preact/hooks";
 import type { StackReport } from "../../src/model/answers/stack-report.ts";
-import { specChanges } from "../../src/model/service/spec-changes.ts";
 import { call } from "../access.ts";
-import { type Change, ChangePane } from "./change-pane.tsx";
-import { ChangeTable } from "./change-table.tsx";
+import { stackEffects } from "../core/plans.ts";
+import type { StackView } from "../core/stacks.ts";
+import { ActionButtons, type Change, ChangePane } from "./change-pane.tsx";
+import { projectAction, projectDown, rollback } from "./project-changes.ts";
 
 /** The files that this page has deployed, by stack. The cluster does not keep them. */
 const deployed = new Map<string, string>();
@@ -14,26 +15,39 @@ const request = (stack: string, action: string, file = "", prune = false): Promi
 interface Props {
   /** Empty to deploy a new stack. */
   readonly stack: string;
-  /** A compose project needs its variables, files and builds, which a browser does not have. */
-  readonly isCompose: boolean;
+}
+
+/** A compose project has no deployment here: that needs variables, files and builds of the user. */
+export function ProjectActions({ stack: { name, services } }: { readonly stack: StackView }) {
+  const [change, setChange] = useState<Change | null>(null);
+  if (change !== null) return <ChangePane change={change} onClose={() => setChange(null)} />;
+  const actions =
+    services.length === 0
+      ? [{ label: "Bring it back", change: rollback(`Bring ${name} back`, name, 0) }]
+      : [
+          projectAction("Stop", name),
+          projectAction("Start", name),
+          projectAction("Restart", name),
+          { label: "Down", change: projectDown(name) },
+        ];
+  return (
+    <div class="tools">
+      <ActionButtons actions={actions} onChoice={setChange} />
+      <span class="quiet">
+        To change the project, run <code>swarmd compose up</code> in its directory.
+      </span>
+    </div>
+  );
 }
 
 /** Deploys, changes and removes stacks, for `swarmd ui --write`. */
-export function StackActions({ stack, isCompose }: Props) {
+export function StackActions({ stack }: Props) {
   const [isOpen, setIsOpen] = useState(false);
   const [change, setChange] = useState<Change | null>(null);
   const close = (): void => {
     setChange(null);
     setIsOpen(false);
   };
-  const remove = (): void =>
-    setChange({
-      title: `Remove the stack ${stack}`,
-      plan: async () => (
-        <p>All its services, networks, secrets and configs would be removed. Volumes stay.</p>
-      ),
-      make: () => request(stack, "remove"),
-    });
   return (
     <>
       {/* The form keeps its text while the plan is shown. */}
@@ -50,20 +64,13 @@ export function StackActions({ stack, isCompose }: Props) {
       )}
       {!isOpen && change === null && (
         <div class="tools">
-          {!isCompose && (
-            <button type="button" onClick={() => setIsOpen(true)}>
-              {stack === "" ? "Deploy a stack…" : "Change the stack…"}
-            </button>
-          )}
+          <button type="button" onClick={() => setIsOpen(true)}>
+            {stack === "" ? "Deploy a stack…" : "Change the stack…"}
+          </button>
           {stack !== "" && (
-            <button type="button" onClick={remove}>
+            <button type="button" onClick={() => setChange(removal(stack))}>
               Remove…
             </button>
-          )}
-          {isCompose && (
-            <span class="quiet">
-              To change the project, run <code>swarmd compose up</code> in its directory.
-            </span>
           )}
         </div>
       )}
@@ -74,11 +81,26 @@ export function StackActions({ stack, isCompose }: Props) {
 function deployment(stack: string, file: string, prune: boolean): Change {
   return {
     title: `Deploy ${stack}`,
-    plan: async () => <StackPlan report={await request(stack, "plan", file, prune)} />,
-    make: async () => {
-      await request(stack, "deploy", file, prune);
-      deployed.set(stack, file);
-    },
+    plan: async () => ({
+      ...stackEffects(await request(stack, "plan", file, prune)),
+      make: async () => {
+        const { warnings } = await request(stack, "deploy", file, prune);
+        deployed.set(stack, file);
+        return warnings;
+      },
+    }),
+  };
+}
+
+/** As `swarmd stack rm`. */
+function removal(stack: string): Change {
+  return {
+    title: `Remove the stack ${stack}`,
+    plan: async () => ({
+      lines: ["All its services, networks, secrets and configs would be removed. Volumes stay."],
+      harms: ["Its releases would be deleted, so no rollback brings it back. No backup is made."],
+      make: async () => (await request(stack, "remove")).warnings,
+    }),
   };
 }
 
@@ -154,38 +176,5 @@ function StackForm({ stack, isHidden, onFile, onCancel }: FormProps) {
         </button>
       </p>
     </form>
-  );
-}
-
-function StackPlan({ report }: { readonly report: StackReport }) {
-  const { warnings, created, services } = report;
-  return (
-    <>
-      {warnings.map(warning => (
-        <p key={warning}>{warning}</p>
-      ))}
-      {warnings.length + created.length + services.length === 0 && <p>No changes.</p>}
-      <ul>
-        {created.map(what => (
-          <li key={what}>New: {what}</li>
-        ))}
-        {services.map(({ name, before, after }) => {
-          if (before === null) return <li key={name}>New: service {name}</li>;
-          if (after === null) {
-            return (
-              <li key={name} class="bad">
-                Removed: service {name}
-              </li>
-            );
-          }
-          return (
-            <li key={name}>
-              Changed: service {name}
-              <ChangeTable changes={specChanges(before, after)} />
-            </li>
-          );
-        })}
-      </ul>
-    </>
   );
 }

@@ -1,68 +1,48 @@
-import { useEffect, useState } from "preact/hooks";
-import { type OwnResult, ownRequest } from "../../cli/own-request.ts";
+import { useState } from "preact/hooks";
 import { originText, type ReleaseView } from "../../src/model/answers/stack-views.ts";
-import { call, mayWrite } from "../access.ts";
+import type { Picture } from "../../src/state/feed/core/picture.ts";
+import { mayWrite } from "../access.ts";
+import { taskPhase } from "../core/cluster.ts";
+import { dateTime } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 import { type Change, ChangePane } from "./change-pane.tsx";
+import { Unread } from "./parts.tsx";
+import { rollback } from "./project-changes.ts";
 
 /** The feed does not have releases. */
-const POLL_MS = 1_000;
-const ROLLBACK = "POST /swarmd/v1/stacks/{name}/rollback";
-
-function rollback(name: string, to: number): Change {
-  const ask = (plan: boolean): Promise<OwnResult<typeof ROLLBACK>> =>
-    call("POST", ownRequest(ROLLBACK, { params: { name }, query: { to, plan } }).path);
-  return {
-    title: `Return to release ${to}`,
-    plan: async () => {
-      const { changes } = await ask(true);
-      return (
-        <>
-          <p>
-            {changes.length === 0
-              ? "Nothing would change."
-              : "No job runs again, and all data stays."}
-          </p>
-          <ul>
-            {changes.map(line => (
-              <li key={line}>{line}</li>
-            ))}
-          </ul>
-        </>
-      );
-    },
-    make: () => ask(false),
-  };
-}
+const POLL_MS = 2_000;
 
 interface Props {
   readonly stack: string;
+  readonly picture: Picture;
   /** Changes when the releases may have changed. */
   readonly version: string;
 }
 
 /** The history of a stack, the newest release first. */
-export function StackReleases({ stack, version }: Props) {
+export function StackReleases({ stack, picture, version }: Props) {
   const [change, setChange] = useState<Change | null>(null);
-  const [asked, setAsked] = useState(0);
-  const input = { params: { name: stack } };
-  const { value } = useOwnAnswer(
+  const { value, error } = useOwnAnswer(
     "GET /swarmd/v1/stacks/{name}/releases",
-    input,
-    `${version} ${asked}`,
+    { params: { name: stack } },
+    { everyMs: POLL_MS, version },
   );
-  useEffect(() => {
-    if (value?.releases.at(-1)?.state !== "deploying") return;
-    const timer = setTimeout(() => setAsked(asked + 1), POLL_MS);
-    return () => clearTimeout(timer);
-  }, [value]);
-  if (value === null || value.releases.length === 0) return null;
+  if (!value?.releases.length) return <Unread what="The releases" error={error} />;
   const { releases, current, outside } = value;
-  const isCurrent = ({ number }: ReleaseView): boolean => number === current && outside === null;
+  const stateText = ({ number, state }: ReleaseView): string => {
+    if (number !== current || state !== "deployed") return state;
+    return outside === null ? "current" : "current, with changes";
+  };
+  const mayReturnTo = ({ number, state }: ReleaseView): boolean =>
+    mayWrite() && state === "deployed" && (number !== current || outside !== null);
+  const returnTo = ({ number }: ReleaseView): void =>
+    setChange(rollback(`Return to release ${number}`, stack, number));
   return (
     <section aria-label="Releases">
       <h2>Releases</h2>
-      {change !== null && <ChangePane change={change} onClose={() => setChange(null)} />}
+      {change !== null && (
+        <ChangePane key={change.title} change={change} onClose={() => setChange(null)} />
+      )}
       {outside !== null && (
         <p>
           {outside.keptFrom ? `Kept from release ${outside.keptFrom}` : "Changed outside since"}:{" "}
@@ -81,20 +61,21 @@ export function StackReleases({ stack, version }: Props) {
           </tr>
         </thead>
         <tbody>
-          {releases.toReversed().map(release => (
+          {releases.toReversed().map((release, i, newestFirst) => (
             <tr key={release.number}>
               <td>
                 {release.number} <small>{originText(release)}</small>
               </td>
-              <td>{new Date(release.atMs).toLocaleString()}</td>
+              <td class="number">{dateTime(release.atMs)}</td>
               <td>{release.by}</td>
               <td>{release.commit}</td>
               <td>{release.changes.join("; ")}</td>
               <td class={release.failure ? "bad" : ""}>
-                {release.state === "deployed" && isCurrent(release) ? "current" : release.state}
+                {stateText(release)}
                 {release.failure && `: ${release.failure.reason}`}{" "}
-                {mayWrite() && release.state === "deployed" && !isCurrent(release) && (
-                  <button type="button" onClick={() => setChange(rollback(stack, release.number))}>
+                <FailureLink release={release} next={newestFirst[i - 1]} picture={picture} />
+                {mayReturnTo(release) && (
+                  <button type="button" onClick={() => returnTo(release)}>
                     Roll back…
                   </button>
                 )}
@@ -105,4 +86,22 @@ export function StackReleases({ stack, version }: Props) {
       </table>
     </section>
   );
+}
+
+interface FailureProps {
+  readonly release: ReleaseView;
+  readonly next: ReleaseView | undefined;
+  readonly picture: Picture;
+}
+
+/** Leads to the release's failed task, or to its service if the cluster no longer has such a task. */
+function FailureLink({ release: { failure, atMs }, next, picture: { tables } }: FailureProps) {
+  const service = failure && tables.service.values().find(({ name }) => name === failure.service);
+  if (service === undefined) return null;
+  const [task] = [...tables.task.values()]
+    .filter(one => one.serviceId === service.id && taskPhase(one) === "failed")
+    .filter(({ createdAtMs }) => createdAtMs >= atMs && createdAtMs < (next?.atMs ?? Infinity))
+    .sort((a, b) => a.createdAtMs - b.createdAtMs);
+  if (task === undefined) return <a href={`#/services/${service.id}`}>Log of {service.name}</a>;
+  return <a href={`#/tasks/${task.id}`}>The task and its log</a>;
 }

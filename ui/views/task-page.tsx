@@ -3,7 +3,15 @@ import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { duration } from "../../src/model/text/durations.ts";
 import type { FeedTask } from "../../src/state/feed/core/objects.ts";
 import { mayWrite } from "../access.ts";
-import { type ClusterView, failureText, taskLabel, taskPhase } from "../core/cluster.ts";
+import {
+  type ClusterView,
+  isUnknown,
+  reasonText,
+  silentHostsOf,
+  stateText,
+  taskLabel,
+  taskPhase,
+} from "../core/cluster.ts";
 import type { LifeEvent } from "../core/life.ts";
 import { bytes, dateTime, shortId } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
@@ -35,16 +43,18 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
   const label = taskLabel(task, found?.service);
   const service = found?.service.name ?? task.serviceId;
   const phase = taskPhase(task);
+  const isLost = isUnknown(task, view);
+  const isRunning = stateText(task, view) === "running";
   const path = `/tasks/${task.id}`;
-  const { value: full } = useAnswer<ApiTask>(path, task.containerId);
+  const { value: full } = useAnswer<ApiTask>(path, { version: task.containerId });
   const used = useContext(UsageContext).tasks.get(task.id);
   return (
     <>
       <h1>
         <i class={`swatch c${found?.colour ?? 0}`} /> {label}{" "}
-        <small class={phase === "failed" ? "bad" : ""}>{task.state}</small>
+        <small class={phase === "failed" || isLost ? "bad" : ""}>{stateText(task, view)}</small>
       </h1>
-      {task.err !== "" && <p class="card urgent">{failureText(task)}</p>}
+      {(task.err !== "" || isLost) && <p class="card urgent">{reasonText(task, view)}</p>}
       <dl class="summary">
         <Fact name="Host">
           <HostLink id={task.nodeId} view={view} />
@@ -66,7 +76,11 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
       </dl>
       <section>
         <h2>Life</h2>
-        <Life life={life} nowMs={nowMs} isOver={phase === "ended" || phase === "failed"} />
+        <Life
+          life={life}
+          nowMs={nowMs}
+          isOver={isLost || phase === "ended" || phase === "failed"}
+        />
       </section>
       {others.length > 0 && (
         <section>
@@ -74,20 +88,21 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
           <TaskTable tasks={others} view={view} nowMs={nowMs} />
         </section>
       )}
-      {mayWrite() && task.state === "running" && <TerminalPane containerId={task.containerId} />}
+      {mayWrite() && isRunning && <TerminalPane containerId={task.containerId} />}
       {task.nodeId !== "" && full !== null && (
         <LogPane
           key={path}
           path={path}
           isTerminal={full.Spec.ContainerSpec?.TTY === true}
           nameOf={() => ""}
+          silentHosts={silentHostsOf([task], view)}
         />
       )}
       <Commands
         lines={[
           `swarmd service ps --no-trunc --filter id=${shortId(task.id)} ${service}`,
           `swarmd service logs --follow ${shortId(task.id)}`,
-          ...(task.state === "running" ? [`swarmd exec -it ${label} sh`] : []),
+          ...(isRunning ? [`swarmd exec -it ${label} sh`] : []),
         ]}
       />
     </>

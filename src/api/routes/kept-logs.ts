@@ -6,12 +6,14 @@ export const KEPT_LOG_ROUTES = [
   operationRoute({
     method: "GET",
     pattern: "/swarmd/v1/kept-logs/{service}",
+    page: "read",
     operation: "keptLog.list",
     help: "Lists the logs that nodes keep of the removed tasks of a service, by its name.",
   }),
   operationRoute({
     method: "GET",
     pattern: "/swarmd/v1/kept-logs/{service}/{nodeId}/{taskId}",
+    page: "read",
     operation: "keptLog.read",
     isLogged: true,
     query: { offset: countParam(0) },

@@ -3,6 +3,7 @@ import type { ReleaseView } from "./stack-views.ts";
 /** The API's overview of a stack or compose project. */
 export interface ProjectSummary {
   readonly name: string;
+  readonly isCompose: boolean;
   /** Whether `compose down` has removed its services, and kept its releases. */
   readonly isDown: boolean;
   /** The newest release. Null if it has none. */

@@ -13,6 +13,7 @@ import {
   freeOf,
   nameInStack,
   serviceColours,
+  stateText,
   taskLabel,
 } from "../../../ui/core/cluster.ts";
 import { doctorMatrix } from "../../../ui/core/doctor.ts";
@@ -99,6 +100,34 @@ t.test("a completed job is not short of tasks", async t => {
   const texts = [jobOf("running"), jobOf("complete")].map(view => view && countText(view));
   t.strictSame(texts, ["1/1", "completed"]);
   t.match(jobOf("failed"), { running: 0, wanted: 1 });
+});
+
+t.test("a service that has done its work, or is stopped, lacks no tasks", async t => {
+  const made = picture([{ id: "a", nodeId: "m1", status: aStatus("complete") }]);
+  const shown = (state: "done" | "failed") => {
+    const verdict = { id: "s", name: "web", state, reason: "", missing: 0 };
+    const view = clusterView(made, [verdict]).services.get("s");
+    return view && [countText(view), view.wanted, view.isShort];
+  };
+  t.strictSame(shown("done"), ["completed", 0, false]);
+  t.strictSame(shown("failed"), ["0/3", 3, true], "a server that has exited does");
+  const web = made.tables.service.get("s");
+  if (web) made.tables.service.set("s", { ...web, replicas: 0, isStopped: true });
+  t.strictSame(shown("failed"), ["stopped", 0, false]);
+});
+
+t.test("a task is shown as running only if its container is known to run", async t => {
+  const made = picture([
+    { id: "a", nodeId: "m1", status: aStatus("running") },
+    { id: "b", nodeId: "m1", status: aStatus("running", { isStoppedByHand: true }) },
+    { id: "c", nodeId: "w1", status: aStatus("running") },
+    { id: "d", nodeId: "w1", status: aStatus("failed") },
+    { id: "e", nodeId: "w1", status: aStatus("pending") },
+  ]);
+  t.strictSame(
+    [...made.tables.task.values()].map(task => stateText(task, clusterView(made))),
+    ["running", "stopped", "unknown", "failed", "pending"],
+  );
 });
 
 t.test("a global service that fails everywhere is short of tasks", async t => {

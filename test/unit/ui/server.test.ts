@@ -35,7 +35,7 @@ class World {
     const cluster = await PageCluster.start({ hosts: 3, tasks: 6 });
     const client = new ApiClient(`unix://${cluster.socketPath}`);
     const files = new Map([["/", PAGE]]);
-    const server = new UiServer({ port: 0, token: TOKEN, mayWrite, files }, client);
+    const server = new UiServer({ port: 0, token: TOKEN, mayWrite, files, user: "ann" }, client);
     const port = await server.listen();
     t.teardown(async () => {
       server.close();
@@ -240,7 +240,7 @@ t.test("a stack is planned without a change, deployed as planned, and removed", 
       configs: { motd: { content: "hello" } },
     });
   const ask = (action: "plan" | "deploy" | "remove", text = "", prune = false) =>
-    answerStack(client, { stack: "shop", action, file: text, prune });
+    answerStack(client, { stack: "shop", action, file: text, prune, user: "ann" });
   const planned = await ask("plan", file("web"));
   t.match(planned, {
     created: exactly(["network shop_default", "config shop_motd"]),
@@ -282,7 +282,7 @@ t.test("a stack's file from the page gets no files and variables of this machine
   t.teardown(() => client.close());
   const ask = (service: object, more: object = {}) => {
     const file = JSON.stringify({ services: { web: { image: "web:1", ...service } }, ...more });
-    return answerStack(client, { stack: "shop", action: "plan", file, prune: false });
+    return answerStack(client, { stack: "shop", action: "plan", file, prune: false, user: "ann" });
   };
   const refusal = /the web UI cannot read files/;
   await t.rejects(ask({ env_file: "/etc/hostname" }), { message: refusal });

@@ -36,6 +36,7 @@ export function projectSummaries(view: StateView): readonly ProjectSummary[] {
       ];
       return {
         name,
+        isCompose: own.some(spec => readService(spec).isCompose),
         isDown: !deployed.has(name),
         release: last
           ? { number: last.number, state: last.state, by: last.by, atMs: last.createdAtMs }

@@ -112,6 +112,8 @@ export interface FeedTask {
   readonly exitCode: number;
   /** `notReady` or `unhealthy` while a check of the running task fails; else absent. */
   readonly health?: TaskStatus["health"];
+  /** Set if `docker stop` has stopped its container. The task then still has the state `running`. */
+  readonly isStoppedByHand?: true;
   /** Set if `err` warns that the task may lack the data of its volumes. */
   readonly mayLackData?: true;
 }
@@ -239,6 +241,7 @@ export function feedTask(task: Task): FeedTask {
     containerId: status.containerId,
     exitCode: status.exitCode,
     ...(status.health === undefined ? {} : { health: status.health }),
+    ...(status.isStoppedByHand && { isStoppedByHand: true }),
     ...(isWanted(task.desiredState) && task.volumeNote ? { mayLackData: true } : {}),
   };
 }
