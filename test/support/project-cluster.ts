@@ -2,6 +2,8 @@ import { RngIdSource } from "../../src/base/ids.ts";
 import { SeededRng } from "../../src/base/rng.ts";
 import { checkOperation } from "../../src/control/access/rules.ts";
 import type { OperationContext } from "../../src/control/context.ts";
+import { findService } from "../../src/control/core/lookup.ts";
+import { restartChanges } from "../../src/control/core/services/run-state.ts";
 import { newLeaderPlanners } from "../../src/daemon/leader/planners.ts";
 import { SERVICE_CHECKS } from "../../src/daemon/operations.ts";
 import { nextNetworkChanges, specsToPrepare } from "../../src/features/releases/core/way-back.ts";
@@ -209,6 +211,14 @@ export class ProjectCluster extends SimCluster {
     const { id: ref, version, spec } = await this.call("service.get", { ref: `shop_${name}` });
     const unused = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
     await this.call("service.update", { ref, version, spec: edit(spec), ...unused });
+  }
+
+  /** As `compose restart` does for one service, without its checks. */
+  restart(name: string): this {
+    const { view } = this.store;
+    const service = findService(view, `shop_${name}`);
+    this.store.put(...restartChanges(service, { view, nowMs: this.clock.nowMs() }));
+    return this;
   }
 
   rollBack(to = 0) {

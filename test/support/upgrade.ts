@@ -148,11 +148,14 @@ async function addProject(lab: Lab): Promise<(t: Test) => Promise<void>> {
     lab.host("m1").swarmd(["compose", "-p", "shop", "-f", file, ...line.split(" ")]);
   await compose("up");
   await compose("exec -T rests touch /own");
+  await compose("restart rests");
   await compose("stop rests");
   return async t => {
     t.equal(await compose("ps -q rests"), "", "the service is still stopped");
     await compose("start rests");
     t.equal(await compose("exec -T rests ls /own"), "/own\n", "it has its old container");
+    await compose("restart rests");
+    t.equal(await compose("exec -T rests ls /own"), "/own\n", "also after a restart");
     const containers = await compose("ps -q");
     t.match(await compose("up"), /runs: restart policy\n/, "a worker loses its implied restarts");
     t.equal(await compose("ps -q"), containers);

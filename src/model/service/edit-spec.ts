@@ -77,7 +77,7 @@ export function recreated<S extends ServiceSpec>(spec: S): S {
   return withForceUpdate(spec, (spec.TaskTemplate?.ForceUpdate ?? 0) + 1);
 }
 
-export function withForceUpdate<S extends ServiceSpec>(spec: S, ForceUpdate: number): S {
+function withForceUpdate<S extends ServiceSpec>(spec: S, ForceUpdate: number): S {
   return withTask(spec, { ForceUpdate });
 }
 

@@ -6,7 +6,7 @@ import { stackOf } from "../state/stack-names.ts";
 import { compareByAge } from "../state/task-age.ts";
 import { hasRun, isTerminal, isWanted } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
-import { withForceUpdate, withForceUpdateOf } from "./edit-spec.ts";
+import { withForceUpdateOf } from "./edit-spec.ts";
 import { hasFailedAtStart } from "./lifetime.ts";
 import { readService } from "./read-service.ts";
 import { sameTasks } from "./spec-equality.ts";
@@ -17,24 +17,9 @@ import { sameTasks } from "./spec-equality.ts";
  * container of its predecessor (docs/design/containers.md).
  */
 
-/**
- * `compose restart` must keep the containers, and a forced update must replace them, but both can only
- * raise the spec's counter `ForceUpdate`. So a restart raises it by this step, and a forced update by 1. If
- * the counters of two specs differ by a multiple of this step, only restarts lie between them. Clients
- * see an ordinary update in both cases.
- */
-const RESTART_STEP = 1_000_000;
-
-function forceUpdateOf(spec: ServiceSpec): number {
-  return spec.TaskTemplate?.ForceUpdate ?? 0;
-}
-
-/** Makes an update start all tasks again, in their containers if the service keeps them. */
-export function restarted<S extends ServiceSpec>(spec: S): S {
-  return withForceUpdate(
-    spec,
-    forceUpdateOf(spec) + (readService(spec).keepsContainer ? RESTART_STEP : 1),
-  );
+/** The count of forced updates. STORED(0.8): each restart added a million, and kept the containers. */
+function recreationsOf(spec: ServiceSpec): number {
+  return (spec.TaskTemplate?.ForceUpdate ?? 0) % 1_000_000;
 }
 
 /** Caches the specs that `sameContainers` compares, so that `sameTasks` can cache its results for them. */
@@ -49,14 +34,9 @@ export function sameContainers(
   b: ServiceSpec | undefined,
   slot = 1,
 ): boolean {
-  if (
-    a === undefined ||
-    b === undefined ||
-    !readService(a).keepsContainer ||
-    !readService(b).keepsContainer
-  )
-    return false;
-  if ((forceUpdateOf(a) - forceUpdateOf(b)) % RESTART_STEP !== 0) return false;
+  if (a === undefined || b === undefined) return false;
+  if (!readService(a).keepsContainer || !readService(b).keepsContainer) return false;
+  if (recreationsOf(a) !== recreationsOf(b)) return false;
   const known = WITH_FORCE_UPDATE_OF.getOrInsertComputed(
     a,
     () => new WeakMap<ServiceSpec, ServiceSpec>(),

@@ -229,7 +229,11 @@ export function neverMeets(spec: ServiceSpec, condition: StartCondition): string
 export function nextStartWait(
   service: Service | null,
   spec: ServiceSpec,
-  { nowMs, runsAsJob }: { readonly nowMs: number; readonly runsAsJob: boolean },
+  {
+    nowMs,
+    runsAsJob,
+    isRestart = false,
+  }: { readonly nowMs: number; readonly runsAsJob: boolean; readonly isRestart?: boolean },
 ): StartWait | null {
   if (readService(spec).startsAfter.length === 0 || isStopped(spec)) return null;
   const since = { sinceMs: nowMs, reason: "" };
@@ -239,7 +243,7 @@ export function nextStartWait(
   // An update during a wait begins the wait again, and the same old version keeps running.
   if (before !== null) return { ...since, runs: before.runs };
   // An update that replaces no tasks has nothing to wait for.
-  if (sameTasks(service.spec, spec)) return null;
+  if (!isRestart && sameTasks(service.spec, spec)) return null;
   return { ...since, runs: runsAsJob ? 0 : service.specVersion };
 }
 

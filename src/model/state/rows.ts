@@ -384,6 +384,8 @@ export interface Service extends RowMeta {
    * longer count.
    */
   readonly stoppedInVersion?: number;
+  /** The spec version that the last restart has made. 0 or absent: none. Read it with `precedesRestart`. */
+  readonly restartedInVersion?: number;
   /** Set when a global service loses its last host, because its tasks may be deleted with that host. */
   readonly hadHost?: true;
   /** Whether the service was removed by a user. Its row is deleted after its last task. */

@@ -1,5 +1,5 @@
+import { isOutdated } from "../../model/service/restarts.ts";
 import { siteChecks, siteKeys } from "../../model/service/site-checks.ts";
-import { sameTasks } from "../../model/service/spec-equality.ts";
 import { releasesOf } from "../../model/state/releases.ts";
 import type { Service } from "../../model/state/rows.ts";
 import type { SiteCheck } from "../../model/state/site-check.ts";
@@ -23,14 +23,12 @@ export function answersToAwait(
   // An added replica has no earlier tasks, so use those of slot 1.
   const hasRunBefore = draft.slot(key)?.tasks.some(task => task.runningSinceMs > 0);
   const { tasks = [] } = draft.slot(hasRunBefore ? key : "1") ?? {};
-  const earlierSpecs = tasks
-    .filter(task => task.runningSinceMs > 0)
-    .map(task => draft.specOf(task.specVersion));
+  const earlier = tasks.filter(task => task.runningSinceMs > 0);
   // During an update, search all earlier tasks: the last one may already be new, such as a lost canary.
-  const candidates =
-    service.updateStatus?.state === "updating" ? earlierSpecs : earlierSpecs.slice(-1);
-  const old = candidates.findLast(other => !sameTasks(other, spec));
-  return old === undefined ? [] : siteChecks(view, spec, siteKeys(view, old));
+  const candidates = service.updateStatus?.state === "updating" ? earlier : earlier.slice(-1);
+  const old = candidates.findLast(task => isOutdated(view, service, task));
+  if (old === undefined) return [];
+  return siteChecks(view, spec, siteKeys(view, draft.specOf(old.specVersion)));
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { precedesRestart } from "../../model/service/restarts.ts";
 import { samePlacement, sameTasks } from "../../model/service/spec-equality.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
@@ -39,7 +40,8 @@ export class DirtyCheck {
     // Only slot 1 can have another result than the rest (`sameTasks`).
     return this.#differences.getOrInsertComputed(`${task.specVersion} ${task.slot === 1}`, () => {
       const old = specOfTask(this.#view, task);
-      return old === undefined ? "task" : compareSpecs(old.spec, this.service.spec, task.slot);
+      if (old === undefined || precedesRestart(this.service, task.specVersion)) return "task";
+      return compareSpecs(old.spec, this.service.spec, task.slot);
     });
   }
 

@@ -332,6 +332,8 @@ function rollBack(draft: ServiceDraft, reason: string): void {
   draft.setSpec(refillingFiles(draft.view, draft.service, restored), {
     previousSpec: null,
     previousSpecVersion: 0,
+    // A restart that has failed leaves the other replicas alone.
+    ...(draft.service.restartedInVersion ? { restartedInVersion: 0 } : {}),
     allocated: draft.service.allocated && sameAddresses(spec, previousSpec),
     updateStatus: {
       state: "rollback_started",

@@ -3,7 +3,6 @@ import { serviceProblems } from "../../../src/features/status/core/problems/serv
 import type { ServiceReport } from "../../../src/model/answers/service-report.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { withReplicas } from "../../../src/model/service/edit-spec.ts";
-import { restarted } from "../../../src/model/service/kept-containers.ts";
 import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { stopped } from "../../../src/model/service/stopping.ts";
 import type { Node } from "../../../src/model/state/rows.ts";
@@ -83,7 +82,7 @@ t.test("new tasks replace a version, and scaling does not", async t => {
       .report(),
     { replacedVersion: 0 },
   );
-  t.match(await shop.edit(restarted).report(), { replacedVersion: 2 });
+  t.match(await shop.restart("web").pass().report(), { replacedVersion: 2 });
 });
 
 t.test("the job of compose run is not among the services of its stack", async t => {

@@ -8,7 +8,6 @@ import {
   withLabel,
   withReplicas,
 } from "../../../src/model/service/edit-spec.ts";
-import { restarted } from "../../../src/model/service/kept-containers.ts";
 import { PULLED_LABEL } from "../../../src/model/service/options/compose.ts";
 import { RUN_LABEL } from "../../../src/model/service/options/one-off.ts";
 import { sameService } from "../../../src/model/service/spec-equality.ts";
@@ -55,7 +54,7 @@ t.test("a service starts as it was before it stopped", async t => {
 
 t.test("restart, stop and pull use up no release, and a rollback does not undo them", async t => {
   const cluster = await deployed("1", "2");
-  await edit(cluster, "db", restarted);
+  cluster.restart("db");
   await edit(cluster, "worker", stopped);
   await edit(cluster, "web", spec => withLabel(spec, PULLED_LABEL, "web:2@sha256:1"));
   t.equal((await cluster.pass().history()).length, 2);
@@ -161,7 +160,8 @@ t.test("only a new version or other data gets a monitor period", async t => {
     cluster.pass();
     return isProven ? "proven" : condition;
   };
-  t.equal(await conditionAfter(restarted), "proven");
+  cluster.restart("worker").pass(4);
+  t.equal(await conditionAfter(), "proven");
   t.equal(await conditionAfter(stopped, started), "proven");
   t.equal(await conditionAfter(spec => withReplicas(spec, 2)), "proven");
   const restore = (spec: NamedSpec) => {
@@ -190,5 +190,47 @@ t.test("an up after down is watched only if it changes something", async t => {
     await cluster.pass().up(shop(version));
     const { view } = cluster.pass(4).store;
     t.match(reportOf(view, serviceOf(cluster, "db"), cluster.clock.nowMs()), { condition });
+  }
+});
+
+t.test("a restart changes no spec, and each replica starts once in its container", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ web: { replicas: 3 } });
+  const { id, spec } = serviceOf(cluster.pass(), "web");
+  const wanted = () =>
+    cluster.store.view
+      .tasksOfService(id)
+      .filter(({ desiredState }) => desiredState === "running")
+      .toSorted((a, b) => a.slot - b.slot);
+  const containers = wanted().map(({ status }) => status.containerId);
+  cluster.restart("web").pass(2).changeLeader();
+  t.equal(cluster.pass(120).started.length, 6);
+  t.strictSame(serviceOf(cluster, "web").spec, spec);
+  t.strictSame(
+    wanted().map(({ adopts }) => adopts?.containerId),
+    containers,
+  );
+  await edit(cluster, "web", same => same);
+  t.equal(cluster.pass().started.length, 6, "a client that sends the spec back changes nothing");
+  await edit(cluster, "web", same => ({
+    ...same,
+    TaskTemplate: { ...same.TaskTemplate, ForceUpdate: 1_000_000 },
+  }));
+  t.equal(cluster.pass(120).started.length, 9);
+  t.ok(
+    wanted().every(({ adopts }) => adopts),
+    "the restart of an earlier release keeps them too",
+  );
+});
+
+t.test("a restart that fails leaves the other replicas running", async t => {
+  for (const FailureAction of ["pause", "rollback"] as const) {
+    const cluster = new ProjectCluster();
+    const web = { ...projectSpec("web", { replicas: 3 }), UpdateConfig: { FailureAction } };
+    await cluster.up({}, { Services: [web] });
+    const before = cluster.pass().running(serviceOf(cluster, "web").id);
+    cluster.missing.add("app:1");
+    const after = cluster.restart("web").pass(300).running(serviceOf(cluster, "web").id);
+    t.equal(after.filter(({ id }) => before.some(old => old.id === id)).length, 2, FailureAction);
   }
 });

@@ -1,6 +1,5 @@
 import t from "tap";
 import { withNetworks } from "../../../src/model/service/edit-spec.ts";
-import { restarted } from "../../../src/model/service/kept-containers.ts";
 import { STACK_LABEL } from "../../../src/model/state/stack-names.ts";
 import { awaitsContainer } from "../../../src/scheduler/core/adoption.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
@@ -12,7 +11,7 @@ t.test("a task is not scheduled before it has the addresses of its container", a
   const web = withNetworks({ ...projectSpec("web"), Name: "shop_web" }, [{ Target: "shop_net" }]);
   await cluster.up({}, { Services: [web], Networks });
   cluster.pass(15).busy.add("app:1");
-  await cluster.update("web", restarted);
+  cluster.restart("web");
   const tasks = () => cluster.store.view.tasksOfService(view.serviceByName("shop_web")?.id ?? "");
   const inState = (wanted: string) => tasks().find(({ status }) => status.state === wanted);
   cluster.pass(2);

@@ -1,5 +1,4 @@
 import t from "tap";
-import { restarted } from "../../../src/model/service/kept-containers.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { taskBlocker } from "../../../src/model/state/wait-reasons.ts";
 import { DataCluster } from "../../support/data-cluster.ts";
@@ -52,7 +51,7 @@ t.test("after a move, a stateful service keeps one reason while its dependency s
 
 t.test("a restart says that the old container is still stopping", async t => {
   const cluster = await slowShop();
-  await cluster.update("web", restarted);
+  cluster.restart("web");
   const next = nextOf(cluster.pass(5));
   t.strictSame(said(next), ["waits for the old task to release its container", ""]);
   t.equal(next && taskBlocker(next), null, "it does not count as a task without a host");

@@ -3,13 +3,14 @@ import type { ServiceCondition, ServiceReport } from "../../../model/answers/ser
 import { SERVICE_DEFAULTS } from "../../../model/service/defaults.ts";
 import { isProven } from "../../../model/service/proven.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import { isOutdated, precedesRestart } from "../../../model/service/restarts.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { findDependency } from "../../../model/service/start-order.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { compareByAge } from "../../../model/state/task-age.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import { overdueUpdateText, updateText } from "../../../model/state/update-text.ts";
-import { type StateView, specOfTask } from "../../../model/state/view.ts";
+import type { StateView } from "../../../model/state/view.ts";
 import { taskBlocker } from "../../../model/state/wait-reasons.ts";
 import { DirtyCheck } from "../../../orchestrator/core/dirty.ts";
 import { nodeOf } from "../../../orchestrator/core/nodes.ts";
@@ -123,9 +124,11 @@ function withDependencies(view: StateView, service: Service): readonly Service[]
 /** The newest spec version whose tasks differ from those of the current spec. 0 if there is none. */
 function replacedVersionOf(view: StateView, service: Service): number {
   const { id, spec, previousSpec, previousSpecVersion } = service;
-  const previous = sameTasks(previousSpec ?? spec, spec) ? 0 : previousSpecVersion;
+  const isSame =
+    sameTasks(previousSpec ?? spec, spec) && !precedesRestart(service, previousSpecVersion);
+  const previous = isSame ? 0 : previousSpecVersion;
   return view
     .tasksOfService(id)
-    .filter(task => !sameTasks(specOfTask(view, task)?.spec ?? spec, spec, task.slot))
+    .filter(task => isOutdated(view, service, task))
     .reduce((newest, task) => Math.max(newest, task.specVersion), previous);
 }

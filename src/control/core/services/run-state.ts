@@ -1,5 +1,6 @@
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
-import { restarted } from "../../../model/service/kept-containers.ts";
+import { recreated } from "../../../model/service/edit-spec.ts";
+import { readService } from "../../../model/service/read-service.ts";
 import { started, stopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Service } from "../../../model/state/rows.ts";
@@ -22,6 +23,9 @@ export function startChanges(
 
 /** Starts all tasks again, one at a time. A job runs again. */
 export function restartChanges(service: Service, moment: Moment): readonly Change[] {
-  const update = { spec: restarted(service.spec), updateStatus: null };
-  return updateServiceChanges(service, update, moment);
+  const { spec } = service;
+  const update = readService(spec).keepsContainer
+    ? { spec, isRestart: true }
+    : { spec: recreated(spec) };
+  return updateServiceChanges(service, { ...update, updateStatus: null }, moment);
 }

@@ -110,6 +110,8 @@ function nextSpecVersion(view: StateView, service: Service): number {
 export interface ServiceUpdate {
   readonly spec: NamedSpec;
   readonly updateStatus: UpdateStatus | null;
+  /** All tasks start again in their containers, although the spec may be the same. */
+  readonly isRestart?: boolean;
   /** The ports to have at once. Absent: the present ones, until the allocator has run. */
   readonly ports?: readonly PortConfig[];
 }
@@ -171,6 +173,7 @@ export function updateServiceChanges(
   moment: Moment,
 ): readonly Change[] {
   const { view, nowMs, by } = moment;
+  const { isRestart = false } = asked;
   const update = { ...asked, spec: refillingFiles(view, service, asked.spec) };
   const specVersion = nextSpecVersion(view, service);
   const schedule = nextScheduleState(view, service, update.spec, nowMs);
@@ -178,7 +181,9 @@ export function updateServiceChanges(
   const runsAsJob = schedule !== null || readService(update.spec).isJob;
   // Only a rollback brings its own status. It repairs something, so it does not wait for dependencies.
   const isRollback = update.updateStatus !== null;
-  const startWait = isRollback ? null : nextStartWait(service, update.spec, { nowMs, runsAsJob });
+  const startWait = isRollback
+    ? null
+    : nextStartWait(service, update.spec, { nowMs, runsAsJob, isRestart });
   const previous = isRollback
     ? { previousSpec: service.spec, previousSpecVersion: service.specVersion }
     : previousSpecAfter(service, update.spec, moment);
@@ -189,7 +194,10 @@ export function updateServiceChanges(
       ...(by && { author: { specVersion, by, atMs: nowMs } }),
       ...previous,
       ...scaledAfter(service, update.spec),
-      updateStatus: update.updateStatus ?? statusAfter(service, update.spec),
+      updateStatus: update.updateStatus ?? (isRestart ? null : statusAfter(service, update.spec)),
+      // A rollback ends a restart that is still in progress.
+      ...(isRollback && service.restartedInVersion ? { restartedInVersion: 0 } : {}),
+      ...(isRestart && { restartedInVersion: specVersion }),
       ...nextEndpoint(service, update.spec),
       ...(update.ports && { endpoint: { ...service.endpoint, ports: update.ports } }),
       ...(schedule === null && !isScheduled(service) ? {} : { schedule }),

@@ -56,7 +56,10 @@ export function newDown(view: StateView, stack: string, removed: readonly NamedS
 export function changesSinceDown(
   view: StateView,
   stack: string,
-  steps: readonly { readonly before?: Service | undefined; readonly after?: NamedSpec }[],
+  steps: readonly {
+    readonly before?: Service | undefined;
+    readonly after?: NamedSpec | undefined;
+  }[],
 ): readonly string[] {
   const removed = onPresentNetworks(view, { stack, services: removedByDown(view, stack) });
   const lastSpec = (name = ""): NamedSpec | undefined => removed.find(({ Name }) => Name === name);

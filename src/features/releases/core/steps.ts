@@ -10,6 +10,7 @@ import { objectNamed } from "../../../control/core/services/versions.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { changeLine } from "../../../model/service/change-words.ts";
 import {
+  recreated,
   withConstraintsOf,
   withNewestAuth,
   withObjectIds,
@@ -42,10 +43,17 @@ export const NO_RUNS = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 0 
 export interface Step {
   readonly before?: Service | undefined;
   readonly after?: NamedSpec;
+  /** As in `ServiceUpdate`. */
+  readonly isRestart?: true;
+}
+
+/** The new spec for a comparison with the old one, in which a restart shows as a forced update. */
+export function comparedAfter({ after, isRestart }: Step): NamedSpec | undefined {
+  return after && isRestart ? recreated(after) : after;
 }
 
 export function changeLines(stack: string, steps: readonly Step[]): readonly string[] {
-  return steps.map(({ before, after }) => changeLine(stack, before?.spec, after)).sort();
+  return steps.map(step => changeLine(stack, step.before?.spec, comparedAfter(step))).sort();
 }
 
 /** Whether the service is updated in place. A mode cannot change, so a new mode needs a new service. */
@@ -64,7 +72,7 @@ export interface StepOptions {
 
 /** The changes that carry out a step: an update in place, or else a removal, a creation or both. */
 export function stepChanges(step: Step, moment: Moment, options: StepOptions): readonly Change[] {
-  const { before, after } = step;
+  const { before, after, isRestart = false } = step;
   if (before !== undefined && after !== undefined && isUpdate(step)) {
     const { rollback: message } = options;
     const updateStatus: UpdateStatus | null =
@@ -78,7 +86,7 @@ export function stepChanges(step: Step, moment: Moment, options: StepOptions): r
     // Release the published ports that another service gets in the same transaction.
     const ports = before.endpoint.ports.filter(port => !taken.has(publishedKey(port)));
     const releasesPorts = ports.length < before.endpoint.ports.length;
-    const update = { spec: after, updateStatus, ...(releasesPorts && { ports }) };
+    const update = { spec: after, updateStatus, isRestart, ...(releasesPorts && { ports }) };
     return updateServiceChanges(before, update, moment);
   }
   const fields = { pendingDelete: true };

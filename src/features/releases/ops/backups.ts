@@ -306,12 +306,12 @@ function hasData(view: StateView, spec: NamedSpec): boolean {
 
 /** Whether the steps run a job, or change the image of a service with data. Such a release needs a backup. */
 function putsDataAtRisk(view: StateView, steps: readonly Step[]): boolean {
-  const mayChangeData = ({ before, after }: Step): boolean => {
+  const mayChangeData = ({ before, after, isRestart }: Step): boolean => {
     if (after === undefined) return false;
     const { isJob, schedule, image } = readService(after);
     if (isJob) return schedule === null;
     if (before !== undefined && roleOf(view, before) === "step")
-      return !sameTasks(before.spec, after);
+      return isRestart === true || !sameTasks(before.spec, after);
     return hasData(view, after) && image !== readService(before?.spec).image;
   };
   return steps.some(mayChangeData);

@@ -30,7 +30,6 @@ import {
   withTargets,
 } from "../../../model/service/edit-spec.ts";
 import { imagesOf } from "../../../model/service/images.ts";
-import { restarted } from "../../../model/service/kept-containers.ts";
 import { EXPOSE_LABEL } from "../../../model/service/options/exposed-ports.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { roleOf } from "../../../model/service/role.ts";
@@ -59,7 +58,7 @@ import { idleShare, idleStarts } from "../core/idle-replicas.ts";
 import { openNetworksOf } from "../core/open-networks.ts";
 import { releaseProgressOf } from "../core/progress.ts";
 import { guardedAgainstJobs } from "../core/running-jobs.ts";
-import { changeLines, isUpdate, type Step, stepChanges } from "../core/steps.ts";
+import { changeLines, comparedAfter, isUpdate, type Step, stepChanges } from "../core/steps.ts";
 import { idsFrom } from "../derived-ids.ts";
 import {
   checkDatabasesAreComplete,
@@ -303,7 +302,11 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     ...provenanceFields(ctx, deployment.provenance),
     services,
     watched,
-    changes: changesSinceDown(ctx.view, stack, steps),
+    changes: changesSinceDown(
+      ctx.view,
+      stack,
+      steps.map(step => ({ before: step.before, after: comparedAfter(step) })),
+    ),
     dataBefore: backup === 0 ? undefined : dataBeforeRelease(live.view, stack, backup),
   });
   const outcome = { release: history.number, changes };
@@ -354,7 +357,8 @@ function partlyIdle({ live, request }: Deployment): readonly Service[] {
 }
 
 /** A step as users see it: without credentials, and with network names instead of ids, as in a file. */
-function shownStep({ view }: OperationContext, { before, after }: Step): ServiceStep {
+function shownStep({ view }: OperationContext, step: Step): ServiceStep {
+  const [before, after] = [step.before, comparedAfter(step)];
   const named = (id: string): string => view.table("networks").get(id)?.spec.Name ?? id;
   const shown = (spec: NamedSpec | undefined): NamedSpec | null =>
     spec === undefined ? null : withTargets(withoutAuth(spec), named);
@@ -444,7 +448,9 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
       needsRestart(live, before) ||
       hasRestartingDependency(view, name, deployment)
     )
-      return { before, after: restarted(after) };
+      return readService(after).keepsContainer
+        ? { before, after, isRestart: true }
+        : { before, after: recreated(after) };
   }
   // STORED(0.3): services of that release lack the label, and get it only with another change.
   const compared = wasExposed === undefined ? withLabel(after, EXPOSE_LABEL, undefined) : after;

@@ -1,5 +1,4 @@
 import { servicesOfStack } from "../../../control/core/lookup.ts";
-import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { askAll, type QuestionCarrier } from "../../../model/node/ask.ts";
 import { HostRoutes } from "../../../model/service/host-routes.ts";
 import { routeKey } from "../../../model/service/options/host-names.ts";
@@ -80,17 +79,16 @@ export async function askTask(
 export async function askService(
   deps: AskDeps,
   service: Service,
-  isAsked: (spec: ServiceSpec) => boolean,
+  isAsked: (task: Task) => boolean,
   signal: AbortSignal,
 ): Promise<readonly CheckResult[] | null> {
   const { view } = deps.store;
   const asked = view
     .tasksOfService(service.id)
-    .filter(task => task.status.state === "running" && canBeAsked(view, task))
-    .map(task => ({ task, spec: specOfTask(view, task)?.spec ?? service.spec }))
-    .filter(({ spec }) => isAsked(spec))
+    .filter(task => task.status.state === "running" && canBeAsked(view, task) && isAsked(task))
     .slice(0, TASKS_ASKED)
-    .map(({ task, spec }) => {
+    .map(task => {
+      const spec = specOfTask(view, task)?.spec ?? service.spec;
       // A service can get other host names without new tasks. So if the task's spec differs from the
       // current one only in such settings, the current one says which sites the task serves.
       const own = sameTasks(spec, service.spec) ? service.spec : spec;

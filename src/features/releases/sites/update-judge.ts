@@ -1,6 +1,6 @@
 import { sleep } from "../../../base/clock.ts";
+import { isOutdated } from "../../../model/service/restarts.ts";
 import { siteChecks, siteKeys } from "../../../model/service/site-checks.ts";
-import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { CONSEQUENCES } from "../../../model/sites/consequences.ts";
 import { nextHealth, type SiteHealth } from "../../../model/sites/health.ts";
 import { SETTLING_MS } from "../../../model/sites/thresholds.ts";
@@ -16,7 +16,7 @@ import { isServing } from "../../../model/state/serving.ts";
 import { answerText, conditionOf } from "../../../model/state/site-check.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
-import { type StateView, specOfTask } from "../../../model/state/view.ts";
+import type { StateView } from "../../../model/state/view.ts";
 import { isDisturbed, lastStartMs } from "../../edge/core/disturbance.ts";
 import { answeredSites, askService, askTask, type SitesDeps } from "./answers.ts";
 import type { PageWatch } from "./page-watch.ts";
@@ -38,10 +38,7 @@ export function hasNewVersion(view: StateView, service: Service): boolean {
   if (pendingDelete || siteKeys(view, spec).length === 0) return false;
   const tasks = view.tasksOfService(id).filter(({ status }) => !isTerminal(status.state));
   if (tasks.some(isGated) || updateStatus?.state === "updating") return true;
-  return (
-    updateStatus === null &&
-    tasks.some(task => !sameTasks(specOfTask(view, task)?.spec ?? spec, spec, task.slot))
-  );
+  return updateStatus === null && tasks.some(task => isOutdated(view, service, task));
 }
 
 /** Whether the task's node holds it back: the task does not count as running until its sites answer. */
@@ -104,7 +101,7 @@ export class UpdateJudge {
     const answers = await askService(
       this.#deps,
       service,
-      spec => !sameTasks(spec, service.spec),
+      task => isOutdated(this.#deps.store.view, service, task),
       signal,
     );
     this.#answered = answers && answeredSites(this.#deps.store.view, service, answers);

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import t from "tap";
 import { errorMessage } from "../../../../src/base/errors.ts";
-import { restarted } from "../../../../src/model/service/kept-containers.ts";
 import { started, stopped } from "../../../../src/model/service/stopping.ts";
 import { NO_TIMEOUT } from "../../../support/eventually.ts";
 import { ProjectCluster, type ServiceForm } from "../../../support/project-cluster.ts";
@@ -125,7 +124,8 @@ async function deploy(cluster: ProjectCluster, one: Release): Promise<void> {
     assert.ok(count(cluster.started) <= count(wanted), `started ${cluster.started.join(", ")}`);
   }
   for (const [name, verb] of one.afterwards.filter(([name]) => name in forms)) {
-    await cluster.update(name, { stop: stopped, start: started, restart: restarted }[verb]);
+    if (verb === "restart") cluster.restart(name);
+    else await cluster.update(name, { stop: stopped, start: started }[verb]);
     settle(cluster);
   }
 }
