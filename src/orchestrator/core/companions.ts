@@ -57,8 +57,7 @@ function planCompanions(view: StateView, key: string, ctx: PlanContext): Plan {
   // After an automatic rollback, plan the tasks for the old spec at once.
   if (draft.service.specVersion !== running.specVersion) planPairs(draft, main);
   const plan = draft.finish();
-  const changes = withModeOf(main, service, plan.changes);
-  return { ...plan, changes: [...changes, ...placements(draft)] };
+  return { ...plan, changes: withModeOf(main, service, plan.changes) };
 }
 
 /** The main service. Undefined if it does not exist, or if it cannot have companions. */
@@ -78,6 +77,7 @@ function planPairs(draft: ServiceDraft, main: Service | undefined): void {
   // no version has started yet, and then the service gets no tasks.
   const mayStart = draft.service.startWait?.runs !== 0;
   for (const slot of draft.slots()) endWithMain(draft, slot);
+  for (const slot of draft.slots()) placeBesideMain(draft, slot);
   const tasks = main === undefined ? [] : view.tasksOfService(main.id);
   const updatable = new Set<string>();
   let created = 0;
@@ -149,16 +149,11 @@ function isFilled(draft: ServiceDraft, slot: Slot | undefined): boolean {
   return slot !== undefined && (wantedOf(slot).length > 0 || isExhausted(draft, slot));
 }
 
-/** Assigns waiting companions to the node of their main task. */
-function placements(draft: ServiceDraft): readonly Change[] {
-  const { view } = draft;
-  return draft.slots().flatMap(slot => {
-    const nodeId = mainTaskNode(view.table("tasks").get(slot.key));
-    if (nodeId === null) return [];
-    return wantedOf(slot)
-      .filter(({ id }) => view.table("tasks").get(id)?.nodeId === "")
-      .map(({ id }): Change => ({ op: "patch", table: "tasks", id, fields: { nodeId } }));
-  });
+/** Assigns waiting companions to the node of their main task. The gate needs that node, so it comes first. */
+function placeBesideMain(draft: ServiceDraft, slot: Slot): void {
+  const nodeId = mainTaskNode(draft.view.table("tasks").get(slot.key));
+  if (nodeId === null) return;
+  for (const task of wantedOf(slot)) if (task.nodeId === "") draft.setNode(task, nodeId);
 }
 
 /**

@@ -223,6 +223,11 @@ export class ServiceDraft {
     this.#put({ ...(this.#changed.get(task.id) ?? task), relocation: null });
   }
 
+  /** Assigns a companion, which the scheduler does not place. */
+  setNode(task: Task, nodeId: string): void {
+    this.#put({ ...(this.#changed.get(task.id) ?? task), nodeId });
+  }
+
   setClientWait(task: Task, clientWait: ClientWait | null): void {
     this.#put({ ...(this.#changed.get(task.id) ?? task), clientWait });
   }
@@ -305,10 +310,11 @@ export class ServiceDraft {
       const original = this.#original(id);
       if (original === undefined) changes.push({ op: "create", table: "tasks", row: task });
       else {
-        const { desiredState, relocation, clientWait = null } = task;
+        const { desiredState, nodeId, relocation, clientWait = null } = task;
+        const newNode = nodeId !== original.nodeId && { nodeId };
         const clearsRelocation = relocation !== original.relocation && { relocation: null };
         const newClientWait = task.clientWait !== original.clientWait && { clientWait };
-        const fields = { desiredState, ...clearsRelocation, ...newClientWait };
+        const fields = { desiredState, ...newNode, ...clearsRelocation, ...newClientWait };
         // The desired state "complete" starts a job's task. Do that only if its row is unchanged: a
         // concurrent deployment may be replacing the job, and would then stop it half-way (running-jobs.ts).
         const versionCheck = desiredState === "complete" && { ifVersion: original.version };
