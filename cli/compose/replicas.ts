@@ -31,13 +31,15 @@ function isRunning({ Status, isLost }: PlacedTask): boolean {
   );
 }
 
+/** The tasks of each replica. */
+export function byReplica(tasks: readonly PlacedTask[]): PlacedTask[][] {
+  const keyOf = ({ service, Slot, NodeID }: PlacedTask): string => `${service}.${Slot || NodeID}`;
+  return [...Map.groupBy(tasks, keyOf).values()];
+}
+
 /** Of each replica, the newest container that runs, or else its newest one. */
 export function replicasOf(stack: string, tasks: readonly PlacedTask[]): readonly Replica[] {
-  const replicas = Map.groupBy(
-    tasks,
-    ({ service, Slot, NodeID }) => `${service}.${Slot || NodeID}`,
-  );
-  return [...replicas.values()].flatMap(all => {
+  return byReplica(tasks).flatMap(all => {
     const byAge = all
       .filter(({ Status }) => Status.ContainerStatus?.ContainerID)
       .sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));

@@ -12,7 +12,7 @@ import type { ApiService } from "../types.ts";
 import { type PlacedTask, tasksWithWarnings } from "./hosts.ts";
 import { type ProjectFlags, statusOf } from "./open.ts";
 import { publishersOf } from "./ports.ts";
-import { type Inspected, inspectReplica, type Replica, replicasOf } from "./replicas.ts";
+import { byReplica, type Inspected, inspectReplica, type Replica, replicasOf } from "./replicas.ts";
 import { openListed } from "./selection.ts";
 
 interface Row {
@@ -84,13 +84,17 @@ async function worstOf(
   return all.sort((a, b) => rankOf(a) - rankOf(b))[0] ?? { replica: undefined, state: undefined };
 }
 
-/** Null while its tasks are on their way. */
-function statusWord({ ID }: ApiService, tasks: readonly PlacedTask[]): PsFlags["status"] | null {
-  const states = tasks
-    .filter(({ ServiceID, isLost }) => ServiceID === ID && !isLost)
-    .map(({ Status }) => Status.State);
-  if (states.includes("running")) return "running";
-  return states.every(state => isTerminal(state)) ? "exited" : null;
+/** Whether a replica of the service has the status. One whose task is on its way has none. */
+function hasStatus(
+  { ID }: ApiService,
+  tasks: readonly PlacedTask[],
+  status: NonNullable<PsFlags["status"]>,
+): boolean {
+  const own = tasks.filter(({ ServiceID, isLost }) => ServiceID === ID && !isLost);
+  if (status === "running") return own.some(({ Status }) => Status.State === "running");
+  const hasExited = (replica: readonly PlacedTask[]): boolean =>
+    replica.every(({ Status }) => isTerminal(Status.State));
+  return own.length === 0 || byReplica(own).some(hasExited);
 }
 
 export interface PsFlags extends ListFlags {
@@ -118,15 +122,18 @@ export async function ps(
   ]);
   const services = chosen
     .flatMap(({ Name }) => all.filter(({ Spec }) => Spec.Name === Name))
-    .filter(service => flags.status === undefined || flags.status === statusWord(service, tasks));
+    .filter(service => flags.status === undefined || hasStatus(service, tasks, flags.status));
   const own = tasks.filter(({ ServiceID }) => services.some(({ ID }) => ID === ServiceID));
   if (flags.services === true) {
     return context.out(services.map(({ Spec }) => `${unscoped(stack, Spec.Name)}\n`).join(""));
   }
   const replicas = replicasOf(stack, own);
   if (flags.quiet === true && flags.format === undefined) {
-    const withStopped = flags.all === true || flags.status === "exited";
-    const shown = replicas.filter(({ isRunning }) => isRunning || withStopped);
+    const shown = replicas.filter(({ isRunning }) =>
+      flags.status === undefined
+        ? isRunning || flags.all === true
+        : isRunning === (flags.status === "running"),
+    );
     return context.out(shown.map(({ containerId }) => `${containerId}\n`).join(""));
   }
   if (flags.all === true) return printTasks(context, own, { ...flags, resolve: true, trunc: true });

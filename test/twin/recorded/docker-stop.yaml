@@ -1,4 +1,4 @@
-digest: cfba32645777dba9
+digest: 93b931d0ca98aa61
 steps:
   - command: compose up -d
     changes:
@@ -19,7 +19,7 @@ steps:
       web.2 name web: web
       web.2 process user: 0:0 in /
       web.2 variable IMAGE: "1"
-  - command: docker -H $API stop $PROJECT-sql
+  - command: docker -H $API stop $PROJECT-sql $PROJECT-web-2
     changes:
       db running containers: null
       db started containers: null
@@ -27,14 +27,17 @@ steps:
       db.1 name web: null
       db.1 process user: null
       db.1 variable IMAGE: null
+      web running containers: "1"
       web started containers: null
       web.1 kept container: yes
       web.1 name db: null
-      web.2 kept container: yes
       web.2 name db: null
+      web.2 name web: null
+      web.2 process user: null
+      web.2 variable IMAGE: null
   - command: compose ps --services --status exited | show
     changes:
-      command output text: db
+      command output text: db web
   - command: docker -H $API start $PROJECT-sql
     changes:
       command output text: null
@@ -46,18 +49,9 @@ steps:
       db.1 process user: 0:0 in /
       db.1 variable IMAGE: "1"
       web.1 name db: db
-      web.2 name db: db
-  - command: docker -H $API stop $PROJECT-web-2
-    changes:
-      db started containers: null
-      web running containers: "1"
-      web.2 kept container: null
-      web.2 name db: null
-      web.2 name web: null
-      web.2 process user: null
-      web.2 variable IMAGE: null
   - command: compose start
     changes:
+      db started containers: null
       web running containers: "2"
       web started containers: "1"
       web.2 kept container: yes

@@ -193,6 +193,22 @@ t.test("ps filters by status, and down removes single services", async t => {
   t.strictSame([removed, error], [[{ Services: ["shop_web"] }], null]);
 });
 
+t.test("ps --status judges each replica", async t => {
+  const task = (Slot, State) => ({
+    ServiceID: "shop_db",
+    Slot,
+    Status: { State, ContainerStatus: { ContainerID: `container-${Slot}` } },
+  });
+  const answers = {
+    [STACK]: { ...STATUS, specs: [DB] },
+    "GET /services": [{ ID: "shop_db", Spec: DB }],
+    "GET /tasks": [task(1, "failed"), task(1, "running"), task(2, "shutdown")],
+  };
+  t.equal((await compose(t, "ps --services --status exited", answers)).out, "db\n");
+  t.equal((await compose(t, "ps -q --status exited", answers)).out, "container-2\n");
+  t.equal((await compose(t, "ps -q --all --status running", answers)).out, "container-1\n");
+});
+
 t.test("history and rollback find the stack of the project", async t => {
   const old = {
     number: 1,
