@@ -1,4 +1,5 @@
 import { lookupBy } from "../../base/lookups.ts";
+import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { ServiceSpec } from "../api/service-spec.ts";
 import { releasesOf } from "../state/releases.ts";
 import type { Task } from "../state/rows.ts";
@@ -104,13 +105,19 @@ export function containerHolder(view: StateView, replica: Replica): Task | null 
   return started.slice(at + 1).some(later => hasReplaced(later, holder)) ? null : holder;
 }
 
+/** A container that never gets healthy serves all the same, so after this long it may have files of its own. */
+const TRIAL_MS = 5 * MS_PER_MINUTE;
+
 /**
  * Whether the task got a new container after the failed starts of the `previous` one, and failed too. Then
  * the old container was not the cause, and stays the replica's.
  */
 function isFailedTrial(view: StateView, task: Task, previous: Task | undefined): boolean {
   if (previous?.replacedInRelease === undefined || hasAdopted(task)) return false;
-  return previous.specVersion === task.specVersion && hasFailedAtStart(view, task);
+  const [before, own] = [previous, task].map(one => specOfTask(view, one)?.spec);
+  const startMs = Math.max(task.assignedAtMs ?? task.createdAtMs, task.startAfterMs);
+  const isBrief = task.endedAtMs - startMs < TRIAL_MS;
+  return isBrief && hasFailedAtStart(view, task) && sameContainers(before, own, task.slot);
 }
 
 /**
