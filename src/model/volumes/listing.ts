@@ -34,7 +34,12 @@ export function isInUse(view: StateView, volume: VolumeFields): boolean {
     const { stateful, startedReplicas } = readService(service.spec);
     if (stateful) return volume.slot > startedReplicas;
     const isOfSlot = (slot: number): boolean => isIn(namesOfSlot(service, slot), volume.name);
-    return volume.slot > mostSlotsOf(service.spec) && isOfSlot(volume.slot) && !isOfSlot(1);
+    if (volume.slot <= mostSlotsOf(service.spec) || !isOfSlot(volume.slot) || isOfSlot(1))
+      return false;
+    // Scaling down may remove a lower slot, and keep this one.
+    return view
+      .tasksOfService(service.id)
+      .every(({ slot, desiredState }) => slot !== volume.slot || desiredState === "remove");
   };
   // The copy is in use if the replica in its record still needs it, or if another service mounts it.
   if (ownService && !isScaledDown(ownService) && isTie(view, ownService, volume.slot, volume))
