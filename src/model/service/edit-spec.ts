@@ -134,18 +134,20 @@ const OPERATIONAL_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL, STOPPED
 /**
  * Returns `spec` with those fields of `next` that a user with the role `operate` may change: the image, the
  * number of replicas, forced restarts, whether the service is stopped, and the canary label, which makes an
- * update try one task first. If the result differs from `next`, the update needs a greater role.
+ * update try one task first. So is a restart policy that replaces no task, which `compose up` may change by
+ * itself. If the result differs from `next`, the update needs a greater role.
  */
 export function withOperationalFieldsOf(spec: ServiceSpec, next: ServiceSpec): ServiceSpec {
   const labels = [
     ...Object.entries(spec.Labels ?? {}).filter(([key]) => !OPERATIONAL_LABELS.includes(key)),
     ...Object.entries(next.Labels ?? {}).filter(([key]) => OPERATIONAL_LABELS.includes(key)),
   ];
-  const { ForceUpdate = 0, Placement, ContainerSpec } = next.TaskTemplate ?? {};
+  const { ForceUpdate = 0, Placement, ContainerSpec, RestartPolicy = {} } = next.TaskTemplate ?? {};
   const replicas = next.Mode?.Replicated?.Replicas;
   const isReplicated = spec.Mode?.Replicated !== undefined && replicas !== undefined;
   const operated = withTask(withImage(spec, ContainerSpec?.Image ?? ""), {
     ForceUpdate,
+    ...(readService(spec).takesNewRestartPolicy && { RestartPolicy }),
     // The platforms change with the image, because clients read them from its manifest.
     Placement: { ...spec.TaskTemplate?.Placement, Platforms: Placement?.Platforms ?? [] },
   });

@@ -3,7 +3,7 @@ import { withVolumePerReplica } from "../../../model/service/anonymous-volumes.t
 import { withForceUpdateOf, withReplicas } from "../../../model/service/edit-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { mostSlotsOf } from "../../../model/service/replicas.ts";
-import { declaredRole, runsContinuously } from "../../../model/service/role.ts";
+import { roleOf, runsContinuously } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { started, stopped } from "../../../model/service/stopping.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
@@ -73,7 +73,8 @@ function whyNotBack(view: StateView, service: Service, previous: NamedSpec): str
   const { spec, updateStatus } = service;
   const isPrevious = (other: NamedSpec): boolean =>
     other.Name === spec.Name && sameTasks(previous, withForceUpdateOf(other, previous));
-  if (declaredRole(spec) === "step") return `a rollback of ${spec.Name} would run that job again`;
+  if (roleOf(view, service) === "step")
+    return `a rollback of ${spec.Name} would run that job again`;
   if (isPrevious(spec)) return null;
   // A rollback swaps the two specs.
   if (updateStatus?.state.startsWith("rollback"))

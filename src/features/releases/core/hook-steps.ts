@@ -17,24 +17,27 @@ export function hooksLast(specs: readonly NamedSpec[]): readonly NamedSpec[] {
 /**
  * As in docker compose, a `pre_start` hook runs whenever its service gets new containers.
  *
- * @param own - the step that the job would get by itself. For other services, it is the result.
+ * @param ownStep - makes the step that the job would get by itself, and checks the user's right to it. For
+ * other services, that step is the result.
  * @param planned - the state after the `earlier` steps.
  * @param mustRun - whether the job must run again even if it is unchanged.
  */
 export function asHook(
-  own: Step | null,
+  ownStep: () => Step | null,
   sent: NamedSpec,
   { planned, earlier }: { readonly planned: StateView; readonly earlier: readonly Step[] },
   mustRun: (job: Service) => boolean,
 ): Step | null {
   const { preStartOf: owner } = readService(sent);
   const before = planned.serviceByName(sent.Name);
-  if (owner === null || before === undefined) return own;
-  const after = own?.after ?? before.spec;
-  if (earlier.some(step => step.after?.Name === owner && renewsContainers(step)))
+  if (owner === null || before === undefined) return ownStep();
+  if (earlier.some(step => step.after?.Name === owner && renewsContainers(step))) {
+    const own = ownStep();
+    const after = own?.after ?? before.spec;
     return sameTasks(before.spec, after) ? { before, after: recreated(after) } : own;
-  const isKept = onlyInherits(before.spec, after, planned.serviceByName(owner)?.spec);
-  return isKept && !mustRun(before) ? null : own;
+  }
+  const isKept = onlyInherits(before.spec, sent, planned.serviceByName(owner)?.spec);
+  return isKept && !mustRun(before) ? null : ownStep();
 }
 
 function renewsContainers({ before, after }: Step): boolean {

@@ -12,7 +12,7 @@ import {
   isRestartable,
   withoutCompanions,
 } from "../../../model/service/restartable.ts";
-import { declaredRole, runsContinuously } from "../../../model/service/role.ts";
+import { declaredRole, roleOf, runsContinuously } from "../../../model/service/role.ts";
 import { isStopped, started } from "../../../model/service/stopping.ts";
 import { currentOf, releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
@@ -94,11 +94,12 @@ function refuseEmpty({ stack, chosen }: Choice): void {
   }
 }
 
-const stop: Rule = (_moment, { stack, all, chosen }) => {
+const stop: Rule = ({ view }, { stack, all, chosen }) => {
   const mains = mainsOf(chosen);
   refuseCompanions(stack, mains, "stop");
+  // A script that has finished stays as it is, because `up` starts whatever is stopped.
   const servers = inStartOrder(mains, all)
-    .filter(({ spec }) => runsContinuously(spec))
+    .filter(service => runsContinuously(service.spec) && roleOf(view, service) !== "step")
     .toReversed();
   // A schedule that a user has suspended is left alone, because `start` would resume it.
   const schedules = mains.filter(({ schedule }) => schedule?.suspended === false);

@@ -20,7 +20,7 @@ import { withKeptImageVolumes } from "../../../model/service/image-volumes.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { declaredRole, roleOf } from "../../../model/service/role.ts";
 import { publishedKey } from "../../../model/service/service-port.ts";
-import { sameService } from "../../../model/service/spec-equality.ts";
+import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
 import { isStopped, withStateOf } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
@@ -50,6 +50,12 @@ export interface Step {
 /** The new spec for a comparison with the old one, in which a restart shows as a forced update. */
 export function comparedAfter({ after, isRestart }: Step): NamedSpec | undefined {
   return after && isRestart ? recreated(after) : after;
+}
+
+/** Whether an existing service gets new tasks. */
+export function replacesTasks({ before, after, isRestart }: Step): boolean {
+  if (before === undefined || after === undefined) return false;
+  return isRestart === true || !sameTasks(before.spec, after);
 }
 
 export function changeLines(stack: string, steps: readonly Step[]): readonly string[] {

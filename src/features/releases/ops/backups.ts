@@ -10,7 +10,6 @@ import { serviceCode } from "../../../model/service/code.ts";
 import { imagesOf } from "../../../model/service/images.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { roleOf } from "../../../model/service/role.ts";
-import { sameTasks } from "../../../model/service/spec-equality.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import type { DataBefore, RunOfNewCode } from "../../../model/state/release-rows.ts";
@@ -31,7 +30,7 @@ import { restorableOf, unsavedOfProject, volumesOfProject } from "../../backups/
 import { usersOfSource } from "../../backups/core/sources.ts";
 import { backupsOf } from "../../backups/ops/backup-choice.ts";
 import { patchBackups, theBucket } from "../../backups/ops/bucket.ts";
-import type { Step } from "../core/steps.ts";
+import { replacesTasks, type Step } from "../core/steps.ts";
 import { keptVolumesOf } from "./data-places.ts";
 
 /** The backups of a whole project, including the backup before a release (docs/design/undo.md). */
@@ -306,12 +305,12 @@ function hasData(view: StateView, spec: NamedSpec): boolean {
 
 /** Whether the steps run a job, or change the image of a service with data. Such a release needs a backup. */
 function putsDataAtRisk(view: StateView, steps: readonly Step[]): boolean {
-  const mayChangeData = ({ before, after, isRestart }: Step): boolean => {
+  const mayChangeData = (step: Step): boolean => {
+    const { before, after } = step;
     if (after === undefined) return false;
     const { isJob, schedule, image } = readService(after);
     if (isJob) return schedule === null;
-    if (before !== undefined && roleOf(view, before) === "step")
-      return isRestart === true || !sameTasks(before.spec, after);
+    if (before !== undefined && roleOf(view, before) === "step") return replacesTasks(step);
     return hasData(view, after) && image !== readService(before?.spec).image;
   };
   return steps.some(mayChangeData);

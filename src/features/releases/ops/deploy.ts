@@ -58,7 +58,14 @@ import { idleShare, idleStarts } from "../core/idle-replicas.ts";
 import { openNetworksOf } from "../core/open-networks.ts";
 import { releaseProgressOf } from "../core/progress.ts";
 import { guardedAgainstJobs } from "../core/running-jobs.ts";
-import { changeLines, comparedAfter, isUpdate, type Step, stepChanges } from "../core/steps.ts";
+import {
+  changeLines,
+  comparedAfter,
+  isUpdate,
+  replacesTasks,
+  type Step,
+  stepChanges,
+} from "../core/steps.ts";
 import { idsFrom } from "../derived-ids.ts";
 import {
   checkDatabasesAreComplete,
@@ -216,10 +223,10 @@ export async function deployProject(
   const attempt = async (): Promise<StackOutcome> => {
     // Another user may have deployed since the first look, which held no lock.
     refuseHarms(await harmsOf(ctx, judged));
-    const { writes, outcome } = await planRelease(ctx, deployment);
+    const { writes, steps, outcome } = await planRelease(ctx, deployment);
     const changes = guardJobs(outcome, writes);
     if (writes.length > 0) await ctx.submit(changes);
-    for (const service of partlyIdle(deployment))
+    for (const service of partlyIdle(deployment, steps))
       await submitInParts(ctx, idleStarts(ctx, service, ids));
     return outcome;
   };
@@ -278,9 +285,9 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     ...amendContainerNames(ctx.view, stack, names),
     ...amendFiles(ctx.view, stack, ofFiles),
   ];
-  const starts = partlyIdle(deployment)
-    .filter(({ id }) => steps.every(({ before }) => before?.id !== id))
-    .map(({ spec }) => `${unscoped(stack, spec.Name)}: start`);
+  const starts = partlyIdle(deployment, steps).map(
+    ({ spec }) => `${unscoped(stack, spec.Name)}: start`,
+  );
   const changes = [...changeLines(stack, steps), ...starts].sort();
   if (steps.length === 0 && !wasRolledBack)
     return { outcome: { release: 0, changes }, steps, writes: renames };
@@ -349,9 +356,14 @@ function isFinishedScript(live: OperationContext, service: Service): boolean {
   return idleShare(live, service) === "all" && roleOf(live.view, service) === "step";
 }
 
-/** The services of the request of which some replicas run, and others have ended for good. */
-function partlyIdle({ live, request }: Deployment): readonly Service[] {
+/**
+ * The services of the request of which only some replicas are idle. Not those whose step replaces all tasks:
+ * their old version must not start while the new one waits, as for a migration.
+ */
+function partlyIdle({ live, request }: Deployment, steps: readonly Step[]): readonly Service[] {
+  const replaced = new Set(steps.filter(replacesTasks).map(({ after }) => after?.Name));
   return (request.OnlyCreates ? [] : request.Services)
+    .filter(({ Name }) => !replaced.has(Name))
     .flatMap(({ Name }) => live.view.serviceByName(Name) ?? [])
     .filter(service => idleShare(live, service) === "some");
 }
@@ -394,7 +406,10 @@ async function stepsOf(
     const name = spec.Name;
     await concerning(`service ${name}`, () => {
       if (names.has(name)) throw new SwarmError("invalid_argument", "it occurs twice");
-      const own = stepFor(dryRun, spec, deployment);
+      const present = dryRun.view.serviceByName(name)?.spec ?? spec;
+      if ([spec, present].some(({ Labels }) => stackOf(Labels) !== stack))
+        refusePlainly(`a service of this name does not belong to stack ${stack}`);
+      const own = (): Step | null => stepFor(dryRun, spec, deployment);
       return addStep(asHook(own, spec, { planned: dryRun.view, earlier: steps }, mustRun));
     });
     names.add(name);
@@ -412,13 +427,10 @@ async function stepsOf(
 
 /** The step for one service of the request. Null if the service is unchanged. */
 function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployment): Step | null {
-  const { stack, request, live } = deployment;
+  const { request, live } = deployment;
   const { view } = dryRun;
   const name = sent.Name;
   const before = view.serviceByName(name);
-  if ([sent, before?.spec ?? sent].some(({ Labels }) => stackOf(Labels) !== stack)) {
-    refusePlainly(`a service of this name does not belong to stack ${stack}`);
-  }
   const named = withFullNamesOf(withNewestObjects(view, sent), before?.spec);
   const wasExposed = readService(before?.spec).labels[EXPOSE_LABEL];
   const exposed = request.Exposed?.[name] ?? wasExposed ?? "";

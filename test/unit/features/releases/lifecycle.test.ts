@@ -327,3 +327,59 @@ t.test("an image updater can take back its update", async t => {
   }
   t.match(await refused(shop.rollBackService("web")), /its last rollback has replaced/);
 });
+
+t.test("neither a stop nor Docker's rollback makes a finished script run again", async t => {
+  const forms: Forms = { seed: { image: "step:2", restart: "none" }, web: {} };
+  const shop = await deployed({ ...forms, seed: { image: "step:1", restart: "none" } });
+  await shop.up(forms);
+  shop.pass(25).started.length = 0;
+  t.match(await refused(shop.rollBackService("seed")), /would run that job again/);
+  t.strictSame((await shop.operate("stop")).changes, ["Stopping web"]);
+  await shop.pass(10).up(forms);
+  t.strictSame(shop.pass(10).started, ["app:1"]);
+});
+
+t.test("up starts no old version of an idle replica beside a migration", async t => {
+  const version = (tag: number): Forms => ({
+    migrate: { image: `migrate:${tag}`, isJob: true },
+    web: { image: `web:${tag}`, after: "migrate:completed", replicas: 3, restart: "none" },
+  });
+  const shop = await deployed(version(1));
+  const [id = "", second] = shop.tasksOf("web");
+  const status = aStatus("running", { containerId: id, isStoppedByHand: true });
+  shop.store.put({ op: "taskStatus", id, status });
+  shop.exit(second);
+  shop.started.length = 0;
+  shop.busy.add("migrate:2");
+  await shop.up(version(2));
+  t.strictSame(shop.pass(20).started, ["migrate:2"]);
+  shop.busy.clear();
+  t.strictSame(shop.pass(60).runs(), ["web web:2", "web web:2", "web web:2"]);
+});
+
+t.test("a key deploys the unchanged file of a project with host privileges", async t => {
+  const version = (restart: "on-failure" | "none", labels = {}): Forms => ({
+    "web-pre-start": { image: "hook:1", isJob: true, bind: "/srv", labels },
+    web: { bind: "/srv", after: "web-pre-start:completed", restart },
+  });
+  const shop = await deployed(version("on-failure"));
+  const tasks = shop.tasksOf("web");
+  shop.person = { name: "ci", rights: [{ project: "shop", role: "deploy" }] };
+  // The same file as 0.8 and as 0.9 translate it.
+  const { changes } = await shop.up(version("none", { "swarmd.compose.pre-start": "shop_web" }));
+  t.strictSame(changes, ["web: restart policy"]);
+  t.strictSame(shop.pass(20).tasksOf("web"), tasks);
+});
+
+t.test("a stopped replica keeps its volume, also if a lower one was scaled away", async t => {
+  const shop = await deployed({ queue: { volume: "spool-{{.Task.Slot}}", replicas: 3 } });
+  const id = shop.tasksOf("queue")[1] ?? "";
+  shop.store.put({ op: "taskStatus", id, status: aStatus("failed", { exitCode: 1 }) });
+  shop.settle();
+  await shop.operate("scale", { Replicas: { shop_queue: 2 } });
+  await shop.pass(10).operate("stop");
+  const volumes = await shop.pass(10).call("volume.records", {});
+  const { nodeId: node, state } = volumes.find(({ name }) => name === "spool-3") ?? {};
+  t.equal(state, "in use");
+  t.match(await refused(shop.call("volume.remove", { node, name: "spool-3" })), /spool-3/);
+});
