@@ -360,8 +360,8 @@ class PlannerScript {
     if (change.op === "patch" && change.table === "tasks") {
       const { networks, desiredState, nodeId } = change.fields;
       if (change.fields.hasLeftVolumes) return `${this.#nameOf(change.id)} has left its volumes`;
-      if (nodeId !== undefined) return `${this.#nameOf(change.id)} goes to ${nodeId}`;
-      if (desiredState !== undefined) return `${this.#nameOf(change.id)} -> ${desiredState}`;
+      const goals = [nodeId && `goes to ${nodeId}`, desiredState && `-> ${desiredState}`];
+      if (goals.some(Boolean)) return [this.#nameOf(change.id), ...goals.filter(Boolean)].join(" ");
       const addresses = (networks ?? []).map(net => `${net.networkId} ${net.addresses.join()}`);
       return `${this.#nameOf(change.id)} gets ${addresses.join(", ")}`;
     }
