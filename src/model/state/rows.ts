@@ -654,7 +654,9 @@ export function taskError({
   status,
   volumeNote = "",
 }: Pick<Task, "status" | "volumeNote">): string {
-  return [status.err, volumeNote].filter(text => text !== "").join("; ");
+  // STORED(0.1): that release stored what nodes sent, whatever its type.
+  const texts = [status.err, volumeNote].filter(text => typeof text === "string" && text !== "");
+  return texts.join("; ");
 }
 
 /** Every stored spec has a name. */
