@@ -1,5 +1,5 @@
-import { ROW_STEPS } from "../../src/migrations/rows/steps.ts";
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
+import { ROW_STEPS } from "../../src/migrations/rows/steps.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { DEFAULT_SWARM_SPEC } from "../../src/model/service/defaults.ts";
 import type { Change } from "../../src/model/state/change.ts";

@@ -55,7 +55,7 @@ t.test(
     t.match(
       silent,
       exactly([
-        { host: "m3", problem: /older swarmd/ },
+        { host: "m3", problem: "its answer is invalid" },
         { host: "m4", problem: "the node has no session" },
       ]),
     );
