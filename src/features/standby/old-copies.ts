@@ -13,6 +13,9 @@ import type { NodeJobs } from "../volumes/node-jobs.ts";
 import { replacedName } from "../volumes/replaced-name.ts";
 import { type StandbyDeps, standbyRow } from "./lease.ts";
 
+/** The number of the step `lostWrites` in src/migrations/rows. */
+const LOST_WRITES_MIGRATION = 4;
+
 /**
  * Cleans up after one standby, on the leader: the volumes on the old home of a failover, and the
  * snapshots on nodes that no longer hold the copy. Data is removed only if that is provably safe.
@@ -68,6 +71,9 @@ export class OldCopies {
       await store.submit([removal], signal);
     }
     if (failover === undefined || failover.keptAs !== undefined) return;
+    // STORED(0.4): its records get `lostWrites` from a migration, and would look done until then.
+    const [cluster] = view.table("cluster").all();
+    if (cluster && (cluster.lastMigration ?? 0) < LOST_WRITES_MIGRATION) return;
     // `keptAs` tells that the old home no longer needs the names of these volumes.
     const isDone = failover.names.every(
       name => !lostWritesOf(recordOn(view, failover.fromId, name)),
