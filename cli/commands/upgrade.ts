@@ -54,15 +54,16 @@ export function addUpgradeCommand(program: Command, context: CliContext): void {
     .option("-y, --yes", "do not prompt for confirmation")
     .action(async (refs: readonly string[], flags: UpgradeFlags) => {
       const paused = new PausedHosts(context.client().host);
+      const kept = await paused.read();
+      const targets = kept === null ? await targetsOf(context, refs) : namedIn(kept, refs);
       const options = {
         paused,
+        leftOut: (kept ?? []).filter(host => !targets.includes(host)).map(({ name }) => name),
         allowsDowngrade: flags.allowDowngrade === true,
         packages: new PackageSource(flags.package ?? null),
         isDryRun: flags.dryRun === true,
         isSure: flags.yes === true,
       };
-      const kept = await paused.read();
-      const targets = kept === null ? await targetsOf(context, refs) : namedIn(kept, refs);
       await Fleet.use(context, targets, fleet => upgrade(context, fleet, options));
     });
 }

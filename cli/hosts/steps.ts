@@ -106,9 +106,13 @@ if available haproxy && ! command -v haproxy >/dev/null; then
 fi
 `;
 
-/** Installs the package at this path with the programs that swarmd uses, and deletes it. */
+/**
+ * Installs the package at this path with the programs that swarmd uses, and deletes it. The caller must know
+ * that the cluster can take this release, because the package then does not check that.
+ */
 export function installPackage(path: string, allowsDowngrade = false): string {
-  return `${INSTALL_PROGRAMS}install --reinstall ${allowsDowngrade ? "--allow-downgrades " : ""}${path}
+  return `${INSTALL_PROGRAMS}export SWARMD_HAS_CHECKED=1
+install --reinstall ${allowsDowngrade ? "--allow-downgrades " : ""}${path}
 rm -f ${path}
 `;
 }

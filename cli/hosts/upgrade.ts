@@ -21,6 +21,8 @@ export interface UpgradeOptions {
   readonly allowsDowngrade: boolean;
   /** Null if the user has listed the hosts, so that the same command finds them again. */
   readonly paused: PausedHosts | null;
+  /** The hosts of an interrupted run that the user has not named this time. */
+  readonly leftOut?: readonly string[];
   readonly isDryRun: boolean;
   readonly isSure: boolean;
 }
@@ -52,7 +54,7 @@ export async function upgradeHosts(
   options: UpgradeOptions,
   findCluster: () => Promise<Cluster | null>,
 ): Promise<void> {
-  const { packages, allowsDowngrade } = options;
+  const { packages, allowsDowngrade, leftOut = [] } = options;
   const build = await packages.build();
   const cluster = isInterrupted(seen) ? null : await findCluster();
   const plan = planUpgrade(seen, cluster?.seen ?? null, { build, allowsDowngrade });
@@ -65,11 +67,16 @@ export async function upgradeHosts(
   }
   context.out(formatTable(["HOST", "SYSTEM", "PLAN"], upgradeRows(plan, seen, build)));
   if (plan.together.length > 0) context.out(WHAT_PAUSES);
+  const staying = cluster === null ? leftOut.join(", ") : "";
+  if (staying !== "")
+    context.warn(`swarmd may stay stopped on ${staying}, and a leader replaces the tasks there`);
   const names = [...plan.together, ...plan.inTurn].map(({ host }) => host);
   if (options.isDryRun || names.length === 0) return;
   if (!options.isSure) await confirm(context, "Continue?");
   if (plan.together.length > 0) {
-    await upgradeTogether(context, fleet, plan.together, cluster?.manager ?? null, options);
+    // The list of the interrupted run must outlast a run for some of its hosts.
+    const together = { packages, paused: staying === "" ? options.paused : null };
+    await upgradeTogether(context, fleet, plan.together, cluster?.manager ?? null, together);
   }
   const manager = cluster?.manager ?? (await someManager(fleet, seen));
   if (manager !== null) {
@@ -78,6 +85,8 @@ export async function upgradeHosts(
     if (!(await untilRisen(context, manager, done))) context.warn(UNFINISHED);
   }
   context.out(`Upgraded ${names.join(", ")}\n`);
+  if (staying !== "")
+    throw new CliError(`the upgrade is not finished on ${staying}: run swarmd upgrade again`);
 }
 
 async function someManager(fleet: Fleet, seen: readonly SeenHost[]): Promise<ApiClient | null> {

@@ -46,7 +46,9 @@ export function planUpgrade(
     ({ facts: { swarmd } }) => swarmd.isPaused || !hasBuild(swarmd, wish.build),
   );
   const versions = [cluster?.version ?? "", ...seen.map(({ facts }) => facts.swarmd.version)];
-  const canRoll = !versions.some(other => isBefore(other, PREVIOUS_VERSION));
+  // Nodes that return late only restart. If they stopped, the leader would replace their tasks.
+  const canRoll =
+    cluster?.version === OWN_VERSION || !versions.some(other => isBefore(other, PREVIOUS_VERSION));
   const mustStop = ({ facts: { swarmd } }: SeenHost): boolean =>
     cluster === null || (!canRoll && isBefore(swarmd.version, OWN_VERSION));
   const rankOf = ({ facts: { swarmd } }: SeenHost): number => {
@@ -100,9 +102,8 @@ function downgradeRefusal(
   );
 }
 
-/** An old daemon that kept running would meet the new ones. A cluster that is upgraded tolerates that. */
+/** An old daemon that kept running would meet the new ones. */
 function partialRefusal(usable: readonly SeenHost[], cluster: SeenCluster): string | null {
-  if (cluster.version === OWN_VERSION) return null;
   const missing = cluster.nodes.filter(
     ({ id, isDown }) => !isDown && !usable.some(({ facts }) => facts.swarmd.nodeId === id),
   );
@@ -139,4 +140,5 @@ Until the daemons have started again:
 - Commands wait, no failed task is replaced, and no job or backup starts.
 - Services whose standby stays armed stop answering after 30 s.
 - Containers may not find each other by name.
+With autolock, save the key first (swarmd unlock-key). After a fault, no manager can tell it any more.
 `;

@@ -141,7 +141,10 @@ t.test("from an older release, managers stop first and start last", async t => {
   const { run } = await clusterOf(t, OLDER);
   const plan = await run("upgrade --dry-run");
   t.equal(plan.steps, "");
-  t.match(plan.said, /stop swarmd, upgrade swarmd from 0.5.0 to .*standby.*stop answering/s);
+  t.match(
+    plan.said,
+    /stop swarmd, upgrade swarmd from 0.5.0 to .*standby.*stop answering.*unlock-key/s,
+  );
   t.hasStrict(await run("upgrade -y"), { steps: TOGETHER, error: "" });
   t.hasStrict(await run("upgrade -y"), { steps: "", error: "" });
 });
@@ -169,11 +172,24 @@ t.test("no daemon stops unless all can, except those of nodes that are down", as
   t.match(await run("upgrade -y"), { steps: /start w1, start m1$/, error: /1 of 3 hosts/ });
 });
 
-t.test("a node that returns late is upgraded alone", async t => {
-  const { w2, stored, run } = await clusterOf(t, NEW);
-  [w2.version, stored.version] = [OLDER, OWN_VERSION];
-  const steps = "prepare w2, stop w2, install w2, start w2";
-  t.hasStrict(await run("upgrade -y"), { steps, error: "" });
+t.test("nodes that return late are upgraded in turn, and stay stopped at no time", async t => {
+  const { w1, w2, stored, run } = await clusterOf(t, NEW);
+  [w1.version, w2.version, stored.version] = [OLDER, OLDER, OWN_VERSION];
+  t.hasStrict(await run("upgrade -y"), { steps: "install w1, install w2", error: "" });
+});
+
+t.test("a repeated upgrade of some hosts fails, and forgets none of the others", async t => {
+  const { m1, w2, run } = await clusterOf(t, OLDER);
+  w2.fails = "install";
+  await run("upgrade -y");
+  w2.fails = "";
+  t.match(await run("upgrade -y w1"), {
+    steps: /start w1$/,
+    said: /may stay stopped on m1, w2/,
+    error: /not finished on m1, w2/,
+  });
+  t.match(await run("upgrade -y"), { steps: /^prepare m1.*start w2, start m1$/, error: /^$/ });
+  t.equal(m1.paused, "");
 });
 
 for (const fails of ["stop", "install", "start"]) {
