@@ -194,7 +194,7 @@ t.test("ps filters by status, and down removes single services", async t => {
 });
 
 t.test("ps --status judges each replica", async t => {
-  const task = (Slot, State) => ({
+  const task = (Slot: number, State: string) => ({
     ServiceID: "shop_db",
     Slot,
     Status: { State, ContainerStatus: { ContainerID: `container-${Slot}` } },

@@ -379,7 +379,7 @@ t.test("a stopped replica keeps its volume, also if a lower one was scaled away"
   await shop.operate("scale", { Replicas: { shop_queue: 2 } });
   await shop.pass(10).operate("stop");
   const volumes = await shop.pass(10).call("volume.records", {});
-  const { nodeId: node, state } = volumes.find(({ name }) => name === "spool-3") ?? {};
+  const { nodeId: node = "", state } = volumes.find(({ name }) => name === "spool-3") ?? {};
   t.equal(state, "in use");
   t.match(await refused(shop.call("volume.remove", { node, name: "spool-3" })), /spool-3/);
 });
