@@ -8,21 +8,20 @@ import { type ContainerCreateBody, SERVICE_NAME_LABEL } from "../core/container-
 
 /**
  * Creates the missing sources of bind mounts with `CreateMountpoint`, which older Engines ignore. On every
- * Engine, it refuses a path to which the service has written on this host: its disk may not be mounted.
+ * Engine, it refuses a path to which a service has written on this host: its disk may not be mounted.
  */
 export async function createBindSources(
   engine: DockerEngine,
-  service: string,
   { HostConfig }: Pick<ContainerCreateBody, "HostConfig">,
   signal: AbortSignal,
 ): Promise<void> {
   for (const { Type, Source = "", BindOptions } of HostConfig.Mounts ?? []) {
     if (Type !== "bind" || !BindOptions?.CreateMountpoint) continue;
     if ((await orMissing(stat(Source))) !== null) continue;
-    if (mayHaveData(Source) && (await wasWritten(engine, service, Source, signal))) {
+    if (mayHaveData(Source) && (await wasWritten(engine, Source, signal))) {
       throw new SwarmError(
         "not_found",
-        `bind source path does not exist: ${Source}. The service has had data there: ` +
+        `bind source path does not exist: ${Source}. A service has had data there: ` +
           "mount its disk, or create the directory to start without that data",
       );
     }
@@ -34,11 +33,11 @@ export async function createBindSources(
 
 async function wasWritten(
   engine: DockerEngine,
-  service: string,
   path: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const filters = { label: [`${SERVICE_NAME_LABEL}=${service}`] };
+  // Any service counts, because a mere reader would otherwise create the path for the writer.
+  const filters = { label: [SERVICE_NAME_LABEL] };
   const containers = await engine.docker(signal).listContainers({ all: true, filters });
   return containers.some(
     ({ State, Mounts }) =>

@@ -447,7 +447,7 @@ export class DockerExecutor implements Executor {
       containerConfig(await this.#withImageCopy(work, signal), mounts, networks),
       logLimitBytes,
     );
-    await createBindSources(this.#engine, task.serviceName, asked, signal);
+    await createBindSources(this.#engine, asked, signal);
     const volumeNotes = await this.#volumeNotes(asked, task, signal);
     // `prepare` creates missing volumes. So it runs after `#volumeNotes`, which would not notice a lost
     // one.

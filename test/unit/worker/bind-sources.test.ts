@@ -9,7 +9,7 @@ import { FakeEngine } from "../../support/fake-engine.ts";
 interface Scene {
   readonly version: string;
   readonly mayCreate?: boolean;
-  /** An earlier container of the service with the mount. */
+  /** An earlier container of any service with the mount. */
   readonly earlier?: { readonly State: string; readonly RW: boolean };
 }
 
@@ -25,7 +25,7 @@ async function isCreated(t: Test, { version, mayCreate = true, earlier }: Scene)
   const engine = new DockerEngine({ socketPath: fake.socketPath }, { clock: realClock });
   const mount = { Type: "bind", Source, BindOptions: { CreateMountpoint: mayCreate } } as const;
   const { signal } = new AbortController();
-  await createBindSources(engine, "db", { HostConfig: { Mounts: [mount] } }, signal);
+  await createBindSources(engine, { HostConfig: { Mounts: [mount] } }, signal);
   return existsSync(Source);
 }
 
@@ -38,7 +38,7 @@ t.test(
   },
 );
 
-t.test("no Engine gets to create a path to which the service has written before", async t => {
+t.test("no Engine gets to create a path to which a service has written before", async t => {
   for (const version of ["20.10.24", "29.0.0"]) {
     const earlier = { State: "exited", RW: true };
     await t.rejects(isCreated(t, { version, earlier }), /has had data there: mount its disk/);

@@ -179,8 +179,8 @@ async function byPaths(
 }
 
 /**
- * Creates missing host paths. Only a deployment does: a path that is missing later may be an unmounted
- * disk.
+ * Creates the missing paths on the project's host. A later start does not: a path that is missing then may be
+ * an unmounted disk.
  */
 export async function createPaths(
   ctx: OperationContext,
