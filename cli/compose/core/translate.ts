@@ -71,6 +71,16 @@ export interface Translation {
   readonly notes: Notes;
 }
 
+/** The selected services that others, which are left out, await with `service_healthy`. */
+function awaitedByOthers(project: Project): readonly string[] {
+  const awaited = Object.entries(dictOf(project.resolved["services"]))
+    .filter(([name]) => !project.selected.has(name))
+    .flatMap(([, service]) => Object.entries(dictOf(dictOf(service)["depends_on"])))
+    .filter(([, dependency]) => dictOf(dependency)["condition"] === "service_healthy")
+    .map(([name]) => name);
+  return [...project.selected.intersection(new Set(awaited))].map(name => fullName(project, name));
+}
+
 /** For each selected service, its dependencies with `restart: true`, as `RestartsWith` of a request. */
 export function restartCauses(project: Project): Readonly<Record<string, string>> {
   const services = dictOf(project.resolved["services"]);
@@ -296,7 +306,10 @@ export function translate(
         exposedTcpPorts(service).join(),
       ]),
     ),
-    ...omitEmpty({ RestartsWith: restartCauses(project) }),
+    ...omitEmpty({
+      RestartsWith: restartCauses(project),
+      AwaitedHealthy: awaitedByOthers(project),
+    }),
     ...(Remounts.length > 0 && { Remounts }),
     ContainerNames: Object.fromEntries(
       servicesOf(whole).map(([name, { container_name = "" }]) => [

@@ -26,6 +26,8 @@ export function startTerms(
 }
 
 function isAwaitedHealthy(view: StateView, service: Service): boolean {
+  const last = releasesOf(view, stackOf(service.spec.Labels)).at(-1);
+  if (last?.awaitedHealthy?.includes(service.spec.Name)) return true;
   return servicesAfter(view, service).some(({ spec }) =>
     readService(spec).startsAfter.some(
       ({ name, condition }) =>

@@ -34,6 +34,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   Exposed: STRING_MAP,
   /** By service: the services whose new versions restart it, separated by commas. */
   RestartsWith: STRING_MAP,
+  /** The services whose health is awaited by others of the file that the request leaves out. */
+  AwaitedHealthy: STRINGS,
   /** Services that get new containers even if they have not changed. */
   Recreate: STRINGS,
   /** Replicas that have ended are not started again. */

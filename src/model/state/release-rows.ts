@@ -50,6 +50,8 @@ export interface Release extends RowMeta {
   readonly openNetworks?: readonly string[];
   /** By service: its dependencies with `restart: true`, separated by commas. STORED(0.8): absent. */
   readonly restartsWith?: Readonly<Record<string, string>>;
+  /** As `AwaitedHealthy` of its request. Such a dependent may follow at once, as with `compose run`. */
+  readonly awaitedHealthy?: readonly string[];
   /** The names of the variables that had values, and the files of `env_file` (src/model/harms/inputs.ts). */
   readonly inputs?: readonly string[];
   /** Fingerprints of the advice that the user saw with this deployment. The next one does not repeat it. */

@@ -671,3 +671,17 @@ t.test("secrets come with volumes_from, and a program stays executable", async t
     [0o555, 0o444],
   );
 });
+
+t.test("a request names the services whose health one that it leaves out awaits", async t => {
+  const text = `name: shop
+services:
+  broker: {image: broker}
+  cache: {image: cache}
+  web:
+    image: web
+    depends_on: {broker: {condition: service_healthy}, cache: {condition: service_started}}`;
+  const awaited = async (...services: string[]) =>
+    (await translated(t, text, {}, { services })).request.AwaitedHealthy;
+  t.strictSame(await awaited("broker", "cache"), ["shop_broker"]);
+  t.equal(await awaited(), undefined);
+});

@@ -40,6 +40,13 @@ t.test("a task that others await as healthy gets the ports of all earlier tasks"
   t.strictSame(nextTerms(cluster, "broker").formerPorts?.toSorted(), [4369, 5672]);
 });
 
+t.test("so does one whose dependent is not deployed yet", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ broker: {}, cache: {} }, { AwaitedHealthy: ["shop_broker"] });
+  t.strictSame(nextTerms(cluster, "broker"), { formerPorts: [] });
+  t.strictSame(nextTerms(cluster, "cache"), {});
+});
+
 t.test("only the tasks of a new release must pass their post_start hook", async t => {
   const cluster = new ProjectCluster();
   const hook = { Cmd: ["true"], Env: [], User: "", WorkingDir: "", Privileged: false };

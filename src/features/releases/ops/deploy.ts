@@ -299,11 +299,12 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   }
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : after.Name));
   const inputs = deployment.request.Inputs ?? lastRecorded(live.view, stack, "inputs");
-  const advice = deployment.request.Advice;
+  const { Advice: advice, AwaitedHealthy: awaitedHealthy } = deployment.request;
   const history = appendRelease(live, stack, {
     ...ofFiles,
     ...(inputs && { inputs }),
     ...(advice && { advice }),
+    ...(awaitedHealthy && { awaitedHealthy }),
     ...(names && { containerNames: names }),
     origin: "compose up",
     ...provenanceFields(ctx, deployment.provenance),
