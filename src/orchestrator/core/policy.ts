@@ -34,3 +34,8 @@ export function canaryPolicyOf(
     maxFailureRatio: 0,
   };
 }
+
+/** Whether an update or rollback of the service has paused after failures. */
+export function isHalted({ updateStatus }: Service): boolean {
+  return updateStatus?.state === "paused" || updateStatus?.state === "rollback_paused";
+}

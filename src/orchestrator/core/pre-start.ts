@@ -12,6 +12,7 @@ import { DirtyCheck } from "./dirty.ts";
 import type { ServiceDraft } from "./draft.ts";
 import { outcomeOfJob } from "./job-outcome.ts";
 import { isEnding } from "./nodes.ts";
+import { isHalted } from "./policy.ts";
 import { isStarted } from "./slot-home.ts";
 
 /**
@@ -23,9 +24,19 @@ import { isStarted } from "./slot-home.ts";
 /** A wait between two hooks, or for an update, can end by a change of any dependency. */
 const POLL_MS = 2_000;
 
+/**
+ * The hooks of all stored versions of the service. One that an update adds runs before that update, and one
+ * that it drops may still be running.
+ */
+function allHooks(view: StateView, { id }: Service): readonly Service[] {
+  return [
+    ...new Set(view.specsOfService(id).flatMap(({ spec }) => preStartHooks(view, { id, spec }))),
+  ];
+}
+
 /** The service's hooks that must not run beside this task of it. */
 function rivalHooks(draft: ServiceDraft, task: Task): readonly Service[] {
-  return preStartHooks(draft.view, draft.service).filter(hook =>
+  return allHooks(draft.view, draft.service).filter(hook =>
     sharesWrittenMount(hook.spec, draft.specOf(task.specVersion)),
   );
 }
@@ -64,13 +75,15 @@ export function waitForHooks(draft: ServiceDraft, task: Task): Wait | null {
     view.tasksOfService(id).some(({ endedAtMs }) => endedAtMs >= task.createdAtMs),
   );
   if (!hasRun) return null;
-  const all = preStartHooks(view, draft.service);
+  // The draft has the old spec while the update waits for the hooks.
+  const newest = view.table("services").get(draft.service.id) ?? draft.service;
+  const all = preStartHooks(view, newest);
   if (all.some(hook => outcomeOfJob(view, hook, nowMs) === "failed")) return null;
   const next = all.findLast(
     hook => outcomeOfJob(view, hook, nowMs) === "running" && !waitsInVain(view, hook, nowMs),
   );
   if (next !== undefined) return waitOf("hook", { hook: next.spec.Name }, nowMs + POLL_MS);
-  return awaitsUpdate(draft, task) ? waitOf("outdated", {}, nowMs + POLL_MS) : null;
+  return awaitsUpdate(draft, newest, task) ? waitOf("outdated", {}, nowMs + POLL_MS) : null;
 }
 
 function waitsInVain(view: StateView, service: Service, nowMs: number): boolean {
@@ -79,12 +92,14 @@ function waitsInVain(view: StateView, service: Service, nowMs: number): boolean 
 }
 
 /** Whether an update that has not failed will replace the task. */
-function awaitsUpdate({ view, service: { id }, nowMs }: ServiceDraft, task: Task): boolean {
-  // The draft has the old spec while the update waits for the hooks.
-  const service = view.table("services").get(id);
-  if (service === undefined || !new DirtyCheck(view, service).isDirty(task)) return false;
-  if (service.startWait) return !waitsInVain(view, service, nowMs);
-  return !service.updateStatus?.state.endsWith("paused");
+function awaitsUpdate(
+  { view, service, nowMs }: ServiceDraft,
+  newest: Service,
+  task: Task,
+): boolean {
+  if (!new DirtyCheck(view, newest).isDirty(task)) return false;
+  if (newest.startWait) return !waitsInVain(view, newest, nowMs);
+  return !isHalted(service);
 }
 
 /** Why the task of a hook must not start yet. */
@@ -115,7 +130,7 @@ function rivalTasks(view: StateView, hook: Service, owner: Service): readonly Ta
 
 function ownerOf(view: StateView, hook: Service): Service | undefined {
   const owner = view.serviceByName(readService(hook.spec).preStartOf ?? "");
-  return owner && preStartHooks(view, owner).some(({ id }) => id === hook.id) ? owner : undefined;
+  return owner && allHooks(view, owner).some(({ id }) => id === hook.id) ? owner : undefined;
 }
 
 /** The ids of a service and its hooks, if the event concerns one of them or their tasks. */
@@ -125,6 +140,6 @@ export function hookKeysOf(event: RowEvent, view: StateView): readonly string[] 
   const service = view.table("services").get(id ?? "");
   if (service === undefined) return [];
   const owner = view.serviceByName(readService(service.spec).preStartOf ?? "") ?? service;
-  const hooks = preStartHooks(view, owner);
+  const hooks = allHooks(view, owner);
   return hooks.length === 0 ? [] : [owner, ...hooks].map(one => one.id);
 }

@@ -31,7 +31,7 @@ import { awaitsItself } from "./handover.ts";
 import { removedParts } from "./held-versions.ts";
 import { isScalingDown, nextToUpdate } from "./members.ts";
 import { isAway, isUp, nodeOf } from "./nodes.ts";
-import { updatePolicyOf } from "./policy.ts";
+import { isHalted, updatePolicyOf } from "./policy.ts";
 import { staysBesideSuccessor } from "./relocation.ts";
 import { createInSlot } from "./restart.ts";
 import { isExhausted } from "./restart-policy.ts";
@@ -62,7 +62,6 @@ const NO_NODE_AFTER_MS = 2_000;
 const IN_PROGRESS: ReadonlySet<UpdateState> = new Set(["updating", "rollback_started"]);
 /** Swarm mode's message. */
 const IN_PROGRESS_TEXT = "update in progress";
-const HALTED: ReadonlySet<UpdateState> = new Set(["paused", "rollback_paused"]);
 
 /** Whether an update or rollback of the service is in progress. */
 export function isUpdating(service: Service): boolean {
@@ -85,8 +84,7 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
     // The remaining task may have waited only for those that were just ended.
     if (updatable === null || updatable.has(key)) planPromotions(draft, key, "running");
   }
-  const state = draft.service.updateStatus?.state;
-  if (state !== undefined && HALTED.has(state)) return;
+  if (isHalted(draft.service)) return;
   const updatableSlots = (): readonly Slot[] =>
     draft.slots().filter(slot => updatable === null || updatable.has(slot.key));
   const slots = updatableSlots();
@@ -96,7 +94,11 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
   const canary = canaryStep(draft, check, slots);
   if (!running) startUpdate(draft);
   const step = canary ?? { policy, progress };
-  if (actOnFailures(draft, step.policy, step.progress)) return;
+  if (actOnFailures(draft, step.policy, step.progress)) {
+    // Tasks that have waited for this update may start once it has paused.
+    if (isHalted(draft.service)) for (const { key } of slots) planPromotions(draft, key, "running");
+    return;
+  }
   // Count the free places again, because settling the slots may have freed some.
   const context = { policy: step.policy, free: new FreePlaces(draft) };
   const isCanaryPhase = canary !== null;

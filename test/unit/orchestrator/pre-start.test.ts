@@ -5,7 +5,7 @@ import { readService } from "../../../src/model/service/read-service.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
 import { isEnding } from "../../../src/orchestrator/core/nodes.ts";
 import { isStarted } from "../../../src/orchestrator/core/slot-home.ts";
-import { ProjectCluster, type ServiceForm } from "../../support/project-cluster.ts";
+import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 
 /** A service `web` with two hooks. `shared` is what all three have. */
 function project(
@@ -129,4 +129,47 @@ t.test("the label cannot stop a service that does not start after the job", asyn
   cluster.pass();
   await cluster.up({ web, first });
   t.strictSame(timeline(cluster), ["web:1", "first:1 + web:1", "web:1"]);
+});
+
+const WITHOUT_HOOKS = (tag: string) => ({ web: { volume: "shop_data", image: `web:${tag}` } });
+
+t.test("a release can add the first hooks to a running service", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up(WITHOUT_HOOKS("1"));
+  await cluster.pass().up(project(["2", "2", "2"]));
+  t.strictSame(timeline(cluster), ["web:1", "first:2", "second:2", "web:2"]);
+  t.match((await cluster.history()).at(-1), /^2 compose up, deployed/);
+});
+
+t.test("a service waits for a running hook that its file no longer has", async t => {
+  const cluster = await deployed();
+  cluster.busy.add("first:2");
+  await cluster.up(project(["2", "2", "2"]));
+  const request = { Services: [projectSpec("web", WITHOUT_HOOKS("3").web)] };
+  const options = { isPlan: false, takesOver: false, interruptsJobs: true };
+  cluster.pass(15);
+  await cluster.call("stack.deploy", { name: "shop", id: cluster.newId(), request, ...options });
+  t.strictSame(timeline(cluster), ["first:2"]);
+  cluster.busy.clear();
+  t.strictSame(cluster.pass(60).runs(), ["web web:3"]);
+});
+
+t.test("all replicas return if the new version fails after its hooks", async t => {
+  const cluster = await deployed(undefined, { replicas: 3 });
+  await cluster.up(project(["bad", "2", "2"], undefined, { replicas: 3 }));
+  t.strictSame(cluster.pass(120).runs(), ["web web:1", "web web:1", "web web:1"]);
+});
+
+t.test("an update by one of Docker's clients says that it runs no hook", async t => {
+  const cluster = await deployed();
+  const { id: ref, version, spec } = await cluster.call("service.get", { ref: "shop_web" });
+  const unused = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
+  const next = recreated(spec);
+  const { warnings } = await cluster.call("service.update", {
+    ref,
+    version,
+    spec: next,
+    ...unused,
+  });
+  t.match(warnings?.join(), /pre_start hooks of shop_web do not run/);
 });

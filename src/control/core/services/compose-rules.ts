@@ -1,10 +1,12 @@
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { withVolumePerReplica } from "../../../model/service/anonymous-volumes.ts";
 import { withForceUpdateOf, withReplicas } from "../../../model/service/edit-spec.ts";
+import { sameContainers } from "../../../model/service/kept-containers.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { mostSlotsOf } from "../../../model/service/replicas.ts";
 import { roleOf, runsContinuously } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
+import { preStartHooks } from "../../../model/service/start-order.ts";
 import { started, stopped } from "../../../model/service/stopping.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
@@ -87,4 +89,13 @@ function whyNotBack(view: StateView, service: Service, previous: NamedSpec): str
   return last === undefined || last.state === "deployed"
     ? null
     : `the previous version of ${spec.Name} has failed in release ${last.number}`;
+}
+
+/** Tells that new containers come without the service's `pre_start` hooks, which only a deployment runs. */
+export function skippedHookNotes(view: StateView, service: Service, next: NamedSpec): string[] {
+  if (preStartHooks(view, service).length === 0 || sameContainers(service.spec, next)) return [];
+  const up = "deploy the change with swarmd compose up";
+  return [
+    `the pre_start hooks of ${service.spec.Name} do not run for this change: to run them, ${up}`,
+  ];
 }

@@ -40,7 +40,11 @@ import { findService, visibleServices } from "../../core/lookup.ts";
 import { refuseLarge, rehearse, rehearsedSpec } from "../../core/planning/rehearsal.ts";
 import { closingNotes, withClosedPorts } from "../../core/services/closed-ports.ts";
 import { checkCompanions } from "../../core/services/companions.ts";
-import { checkComposeRollback, underComposeRules } from "../../core/services/compose-rules.ts";
+import {
+  checkComposeRollback,
+  skippedHookNotes,
+  underComposeRules,
+} from "../../core/services/compose-rules.ts";
 import { startChanges } from "../../core/services/run-state.ts";
 import {
   checkNetworksKept,
@@ -203,6 +207,7 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
     ...(previous === null ? [] : keptHostNotes(previous, rollbackOf(before, ctx.nowMs).spec)),
     ...volumeWarnings,
     ...usersWarnings(ctx.view, previous ?? given),
+    ...(rollsBack ? [] : skippedHookNotes(ctx.view, before, given)),
     ...(rollsBack ? [] : replicasWarnings(before, given)),
     ...(rollsBack ? [] : closingNotes(sent, given, before.spec)),
   ];
