@@ -105,7 +105,7 @@ export function containerHolder(view: StateView, replica: Replica): Task | null 
   return started.slice(at + 1).some(later => hasReplaced(later, holder)) ? null : holder;
 }
 
-/** A container that never gets healthy serves all the same, so after this long it may have files of its own. */
+/** A container that never gets healthy serves all the same, so after this long it may have files. */
 const TRIAL_MS = 5 * MS_PER_MINUTE;
 
 /**
