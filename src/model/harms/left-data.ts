@@ -98,12 +98,16 @@ function predecessorOf(spec: ServiceSpec, { before, after }: Specs): ServiceSpec
 export function movesOf(specs: Specs): readonly Move[] {
   const mounted = new Set(specs.after.flatMap(placesOf).map(({ source }) => source));
   return specs.after.flatMap(spec => {
-    const { name: service, data, oneOff, leftData } = readService(spec);
+    const { name: service, data, oneOff, leftData, preStartOf } = readService(spec);
     const old = predecessorOf(spec, specs);
     if (old === undefined || old === spec || oneOff !== null) return [];
     if ([data, readService(old).data].includes("disposable")) return [];
+    // A hook follows the mounts of its service, whose own moves are judged.
+    const owner = preStartOf === null ? {} : specs.after.find(({ Name }) => Name === preStartOf);
+    const ofOwner = new Set(placesOf(owner ?? {}).map(({ source }) => source));
     return (
       pairsOf(old, spec, mounted)
+        .filter(([, to]) => !ofOwner.has(to.source))
         // A path of the project may move between its own volume and that of a directory above it.
         .filter(([from, to]) => from.shown !== to.shown || !from.shown.startsWith("."))
         .filter(([{ shown, source }]) => !leftData.includes(shown) && !leftData.includes(source))

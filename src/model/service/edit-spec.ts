@@ -11,6 +11,7 @@ import { registryOf } from "../text/reference.ts";
 import { imagesOf } from "./images.ts";
 import { givenName, isClusterImage } from "./options/cluster-image.ts";
 import { STOPPED_LABEL } from "./options/compose.ts";
+import { DATA_LABEL } from "./options/data.ts";
 import { ALLOW_LABEL, USERS_LABEL } from "./options/host-guard.ts";
 import { HOST_LABEL, REDIRECT_LABEL } from "./options/host-names.ts";
 import { PUBLISH_ADDRESS_LABEL } from "./options/publish-address.ts";
@@ -138,9 +139,14 @@ const OPERATIONAL_LABELS: readonly string[] = [IMAGE_NOTE, CANARY_LABEL, STOPPED
  * itself. If the result differs from `next`, the update needs a greater role.
  */
 export function withOperationalFieldsOf(spec: ServiceSpec, next: ServiceSpec): ServiceSpec {
+  // STORED(0.8): its jobs did not keep the volumes of their images, and the next `compose up` changes that.
+  const { isCompose, isJob, schedule, data } = readService(spec);
+  const wasDisposableJob = isCompose && (isJob || schedule !== null) && data === "disposable";
+  const isNowKept = wasDisposableJob && readService(next).data === "keep";
+  const keys = [...OPERATIONAL_LABELS, ...(isNowKept ? [DATA_LABEL] : [])];
   const labels = [
-    ...Object.entries(spec.Labels ?? {}).filter(([key]) => !OPERATIONAL_LABELS.includes(key)),
-    ...Object.entries(next.Labels ?? {}).filter(([key]) => OPERATIONAL_LABELS.includes(key)),
+    ...Object.entries(spec.Labels ?? {}).filter(([key]) => !keys.includes(key)),
+    ...Object.entries(next.Labels ?? {}).filter(([key]) => keys.includes(key)),
   ];
   const { ForceUpdate = 0, Placement, ContainerSpec, RestartPolicy = {} } = next.TaskTemplate ?? {};
   const replicas = next.Mode?.Replicated?.Replicas;

@@ -3,6 +3,7 @@ import { pathMemory } from "../../../cli/compose/core/path-memory.ts";
 import { sourcesOf, translate } from "../../../cli/compose/core/translate.ts";
 import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
 import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
+import { movesOf } from "../../../src/model/harms/left-data.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
 import { FROM_DISK, inspectPath, readIn, writeProject } from "../../support/project-files.ts";
@@ -109,7 +110,29 @@ t.test("a hook that 0.8 has deployed runs again only with a change", async t => 
   t.strictSame(await up(withHook({}), false), []);
   t.strictSame(await up(withHook({ command: "other" })), ["web-pre-start"]);
   t.strictSame(await up(withHook({ user: "0" })), ["web-pre-start"]);
+  for (const edit of [{ extra_hosts: ["db:10.0.0.9"] }, { volumes: ["more:/added"] }])
+    t.strictSame(await up(withHook(edit)), ["web-pre-start"]);
   t.strictSame(await up(withHook({}, { cap_drop: [] }), false), ["web-pre-start", "web"]);
   cluster.pass();
   t.strictSame(await up(withHook({}, { cap_drop: [] })), []);
+});
+
+t.test("a hook shares what its service says of their data", async t => {
+  const labels = { "swarmd.data": "disposable", "swarmd.data.leave": "data" };
+  for (const place of [{ labels }, { deploy: { labels } }]) {
+    const { hook } = await hookOf(t, { ...place, pre_start: [{ command: "migrate" }] });
+    t.hasStrict(hook, { data: "disposable", leftData: ["data"] });
+  }
+});
+
+t.test("a hook is not refused for following the mounts of its service", async t => {
+  const specsWith = async (volume: string) => {
+    const web = { image: "web", volumes: [`${volume}:/d`], pre_start: [{ command: "migrate" }] };
+    return (await requestOf(t, { web })).Services ?? [];
+  };
+  const moves = movesOf({ before: await specsWith("data"), after: await specsWith("more") });
+  t.strictSame(
+    moves.map(({ service }) => service),
+    ["shop_web"],
+  );
 });

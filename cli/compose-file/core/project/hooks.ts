@@ -1,3 +1,5 @@
+import { DATA_LABEL } from "../../../../src/model/service/options/data.ts";
+import { LEAVE_LABEL } from "../../../../src/model/service/options/left-data.ts";
 import { PRE_START_LABEL } from "../../../../src/model/service/options/pre-start.ts";
 import { changed, type Dict, dictOf, eachOf, isDict, listOf, without } from "../dict.ts";
 import type { Faults } from "../faults.ts";
@@ -22,6 +24,12 @@ const IS_KEY_OF: Readonly<Record<string, (key: string) => boolean>> = {
 const ADDRESSES = ["aliases", "ipv4_address", "ipv6_address", "link_local_ips", "mac_address"];
 /** Labels that would give a job the sites, checks or schedule of its service. */
 const SERVICE_LABEL = /^(?:swarmd|swarm\.cronjob|traefik)\./;
+
+/** A hook has the volumes of its service, so it shares what the service says of their data. */
+function dataLabelsOf(labels: Dict): Dict {
+  const isDisposable = labels[DATA_LABEL] === "disposable";
+  return picked(labels, [LEAVE_LABEL, ...(isDisposable ? [DATA_LABEL] : [])]);
+}
 
 function faultOf(kind: string, hook: unknown): string | null {
   if (!isDict(hook)) return "each hook must be a mapping with a command";
@@ -64,7 +72,10 @@ function jobOf(name: string, service: Dict, hook: Dict): Dict {
     ),
     deploy: {
       ...picked(dictOf(service["deploy"]), ["placement"]),
-      labels: { [PRE_START_LABEL]: name },
+      labels: {
+        ...dataLabelsOf(dictOf(dictOf(service["deploy"])["labels"])),
+        [PRE_START_LABEL]: name,
+      },
     },
   };
   const asFile = (job: Dict): Dict => ({ services: { job } });
@@ -83,7 +94,7 @@ export function withoutServiceLabels(service: Dict): Dict {
   const { labels } = service;
   if (ownerOfHook(service) === undefined || !isDict(labels)) return service;
   const ofService = Object.keys(labels).filter(key => SERVICE_LABEL.test(key));
-  return { ...service, labels: without(labels, ofService) };
+  return { ...service, labels: { ...without(labels, ofService), ...dataLabelsOf(labels) } };
 }
 
 /** The names of the jobs that run before a service, in their order. */

@@ -411,7 +411,9 @@ async function stepsOf(
       if ([spec, present].some(({ Labels }) => stackOf(Labels) !== stack))
         refusePlainly(`a service of this name does not belong to stack ${stack}`);
       const own = (): Step | null => stepFor(dryRun, spec, deployment);
-      return addStep(asHook(own, spec, { planned: dryRun.view, earlier: steps }, mustRun));
+      return addStep(
+        asHook(own, spec, { planned: dryRun.view, earlier: steps, all: request.Services }, mustRun),
+      );
     });
     names.add(name);
   }

@@ -361,13 +361,19 @@ t.test("a key deploys the unchanged file of a project with host privileges", asy
   const version = (restart: "on-failure" | "none", labels = {}): Forms => ({
     "web-pre-start": { image: "hook:1", isJob: true, bind: "/srv", labels },
     web: { bind: "/srv", after: "web-pre-start:completed", restart },
+    job: {
+      isJob: true,
+      bind: "/srv",
+      volume: "shop_job",
+      labels: { "swarmd.data": restart === "none" ? "keep" : "disposable" },
+    },
   });
   const shop = await deployed(version("on-failure"));
   const tasks = shop.tasksOf("web");
   shop.person = { name: "ci", rights: [{ project: "shop", role: "deploy" }] };
   // The same file as 0.8 and as 0.9 translate it.
   const { changes } = await shop.up(version("none", { "swarmd.compose.pre-start": "shop_web" }));
-  t.strictSame(changes, ["web: restart policy"]);
+  t.match(changes, exactly([/^job: label/, "web: restart policy"]));
   t.strictSame(shop.pass(20).tasksOf("web"), tasks);
 });
 
