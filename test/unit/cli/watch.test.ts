@@ -465,7 +465,8 @@ t.test("top acts, and ends at once", async t => {
       return;
     }
     if (url.includes("/problems")) {
-      response.end(JSON.stringify([{ level: "urgent", text: "Host w1 is down", detail: "" }]));
+      const down = { key: "host/w1", kind: "host", level: "urgent", text: "Host w1 is down" };
+      response.end(JSON.stringify([{ ...down, detail: "" }]));
       return;
     }
     const body = await text(request);
