@@ -13,6 +13,7 @@ export const LONG_FILES = [
   "test/process/first-hour.test.ts",
   "test/process/leaks.test.ts",
   "test/process/older-disk.test.ts",
+  "test/process/page-projects.test.ts",
   "test/process/page.test.ts",
   "test/process/slow-plan.test.ts",
   "test/process/swarm-tools.test.ts",

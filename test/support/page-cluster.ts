@@ -5,6 +5,7 @@ import type { Right } from "../../src/model/access/person.ts";
 import type { AccessGrant } from "../../src/model/answers/access-view.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import type { Change } from "../../src/model/state/change.ts";
+import { EDGE_ID } from "../../src/model/state/edge.ts";
 import { specRowId } from "../../src/model/state/rows.ts";
 import type { TaskState } from "../../src/model/state/task-state.ts";
 import { newKeyPairSync } from "../../src/pki/keys.ts";
@@ -33,6 +34,12 @@ const TASKS_OF_A_SERVICE = 6;
 export const CONTAINER_ID = "c0ffee".repeat(10);
 const MAX_CHANGES = 200;
 const HOUR_MS = 3_600_000;
+/** A text that runs a script if the page takes it for HTML. */
+export const MARKUP = '<img src="x" onerror="document.title=1">';
+const AUTHORITY = { authority: "https://ca.example/dir", authorityRootPem: "", email: "" };
+const ACCOUNT = { accountKeyPem: "KEY", thumbprint: "", accountUrl: "" };
+/** The row that turns the reverse proxy on. */
+export const EDGE = { id: EDGE_ID, constraints: [], ...AUTHORITY, ...ACCOUNT };
 
 export interface PageClusterOptions {
   readonly hosts: number;
