@@ -14,7 +14,7 @@ import { HostMap } from "./views/host-map.tsx";
 import { HostPage } from "./views/host-page.tsx";
 import { ManagersPage } from "./views/managers-page.tsx";
 import { NetworkPage, NetworksPage } from "./views/networks-page.tsx";
-import { Command, Fact, Missing, Unread } from "./views/parts.tsx";
+import { Command, Fact, Missing, Stale, Unread } from "./views/parts.tsx";
 import { Problems } from "./views/problems.tsx";
 import { ProjectTable } from "./views/project-table.tsx";
 import { ServiceList } from "./views/service-list.tsx";
@@ -191,19 +191,31 @@ function Page({ feed, view, edge, projects, route, filter }: PageProps) {
     if (network === undefined) return <Missing what="network" />;
     return <NetworkPage key={networkId} network={network} nowMs={nowMs} />;
   }
-  const stacks = stacksOf(view.services.values(), projects.value ?? []);
+  const stacks = stacksOf(view.services.values(), projects.last ?? []);
+  const stale = <Stale what="The projects" answer={projects} />;
   const stackName = idIn(route, "stacks");
   if (stackName) {
     const stack = stacks.find(({ name }) => name === stackName);
     if (stack !== undefined)
-      return <StackPage key={stackName} stack={stack} picture={picture} nowMs={nowMs} />;
+      return (
+        <>
+          {stale}
+          <StackPage key={stackName} stack={stack} picture={picture} nowMs={nowMs} />
+        </>
+      );
     return projects.value ? (
       <Missing what="stack" />
     ) : (
       <Unread what="The stack" error={projects.error} />
     );
   }
-  if (route === "#/services") return <ServicesPage stacks={stacks} />;
+  if (route === "#/services")
+    return (
+      <>
+        {stale}
+        <ServicesPage stacks={stacks} />
+      </>
+    );
   if (route === "#/sites") return <SitesPage edge={edge} filter={filter} nowMs={nowMs} />;
   if (route === "#/networks") {
     return <NetworksPage networks={[...picture.tables.network.values()]} />;

@@ -15,6 +15,11 @@ const HIDDEN_MS = 500;
 export interface Answer<T> {
   /** Null until the answer arrives, and after a failure. */
   readonly value: T | null;
+  /**
+   * The last answer, also after a failure. Forms and plans must depend on this one: without it, a failed
+   * request would remove them, with the user's input and the outcome of a change. Show `Stale` beside it.
+   */
+  readonly last: T | null;
   /** The error message, or an empty string. */
   readonly error: string;
 }
@@ -56,7 +61,10 @@ export function useRenewed<T>(
       // A later request was answered first.
       if (number < requests.answered) return;
       requests.answered = number;
-      setState({ subject, ...answer });
+      setState(before => {
+        const earlier = before?.subject === subject ? before.last : null;
+        return { subject, ...answer, last: answer.value ?? earlier };
+      });
     };
     void ask();
     return () => {
@@ -64,7 +72,7 @@ export function useRenewed<T>(
       clearTimeout(timer);
     };
   }, [subject, version]);
-  return state?.subject === subject ? state : { value: null, error: "" };
+  return state?.subject === subject ? state : { value: null, last: null, error: "" };
 }
 
 /** The daemon's answer to a GET. */

@@ -22,7 +22,7 @@ import { useAnswer } from "../use-answer.ts";
 import { type History, type Subjects, useHistory } from "../use-history.ts";
 import { Chart } from "./chart.tsx";
 import { LogPane } from "./log-pane.tsx";
-import { Command } from "./parts.tsx";
+import { Command, Stale } from "./parts.tsx";
 
 const LENGTHS = { Hour: MS_PER_HOUR, Day: MS_PER_DAY, Week: 7 * MS_PER_DAY };
 /** The figures of each chart, by its title. */
@@ -46,7 +46,8 @@ interface Props {
 export function HistoryPane({ title, subjects, nowMs, children }: Props) {
   const [lengthMs, setLengthMs] = useState(MS_PER_DAY);
   const [shown, setShown] = useState(SERIES_SHOWN);
-  const { value: history, error } = useHistory(subjects, lengthMs, nowMs);
+  const answer = useHistory(subjects, lengthMs, nowMs);
+  const history = answer.last;
   const all = history?.series.toSorted((a, b) => rankOf(b) - rankOf(a)) ?? [];
   const incidents =
     history?.incidents.filter(incident =>
@@ -71,7 +72,7 @@ export function HistoryPane({ title, subjects, nowMs, children }: Props) {
             <small>Releases are green, incidents red. Drag across a chart for its logs.</small>
           )}
         </div>
-        {error !== "" && <p class="quiet">The history cannot be read: {error}</p>}
+        <Stale what="The history" answer={answer} />
         {history?.silent[0] && (
           <p class="bad">The part of these hosts is missing: {listed(history.silent)}</p>
         )}
@@ -197,9 +198,10 @@ function Selection({ series: { kind, name, owner }, period, incidents, onClose }
 
 function PastLog({ service, range }: { readonly service: string; readonly range: string }) {
   const path = `/services/${encodeURIComponent(service)}`;
-  const { value, error } = useAnswer<ApiService>(path);
-  if (value === null) return <p class="quiet">{error}</p>;
-  const isTerminal = readService(value.Spec).container.TTY === true;
+  // Only the format of the log is taken from the answer. The log reports its own failures.
+  const { last, error } = useAnswer<ApiService>(path);
+  if (last === null) return <p class="quiet">{error}</p>;
+  const isTerminal = readService(last.Spec).container.TTY === true;
   return (
     <LogPane path={path} range={range} isTerminal={isTerminal} nameOf={id => id.slice(0, 6)} />
   );

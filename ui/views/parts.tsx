@@ -12,6 +12,7 @@ import {
 } from "../core/cluster.ts";
 import { bytes } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
+import type { Answer } from "../use-answer.ts";
 
 /** Components shared by several pages. */
 
@@ -137,6 +138,20 @@ export function Unread({ what, error }: { readonly what: string; readonly error:
     <p class="card urgent">
       {what} cannot be read: {error}
     </p>
+  );
+}
+
+/** For a part of the page that shows `answer.last`. */
+export function Stale({
+  what,
+  answer: { last, error },
+}: {
+  readonly what: string;
+  readonly answer: Answer<unknown>;
+}) {
+  const isOld = error !== "" && last !== null;
+  return (
+    <Unread what={what} error={isOld ? `${error} (What you see may be out of date.)` : error} />
   );
 }
 

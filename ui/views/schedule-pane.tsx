@@ -6,7 +6,7 @@ import { callOwn, mayWrite } from "../access.ts";
 import { time } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 import { type Change, ChangePane } from "./change-pane.tsx";
-import { Fact } from "./parts.tsx";
+import { Fact, Stale } from "./parts.tsx";
 
 interface Props {
   readonly service: FeedService;
@@ -18,16 +18,18 @@ interface Props {
 export function SchedulePane({ service, tasks, nowMs }: Props) {
   // A run changes the tasks, and each of their changes may end it.
   const version = [service.updatedAtMs, ...tasks.map(({ id, state }) => id + state)].join();
-  const { value, error } = useOwnAnswer(
+  const answer = useOwnAnswer(
     "GET /swarmd/v1/cron",
     { query: { service: service.id } },
     { version },
   );
-  const job = value?.[0];
-  if (job === undefined) return error === "" ? null : <p class="card urgent">{error}</p>;
+  const job = answer.last?.[0];
+  const stale = <Stale what="The schedule" answer={answer} />;
+  if (job === undefined) return stale;
   const { expression, timezone, last, nextMs, note } = job;
   return (
     <section class="card" aria-label="Schedule">
+      {stale}
       <dl class="summary">
         <Fact name="Schedule">
           {expression} <small>{timezone}</small>

@@ -24,7 +24,7 @@ import { useAnswer, useOwnAnswer } from "../use-answer.ts";
 import { ChangeTable } from "./change-table.tsx";
 import { HistoryPane } from "./history-pane.tsx";
 import { LogPane } from "./log-pane.tsx";
-import { Commands, Fact, TaskTable } from "./parts.tsx";
+import { Commands, Fact, Stale, TaskTable } from "./parts.tsx";
 import { SchedulePane } from "./schedule-pane.tsx";
 import { ServiceActions } from "./service-actions.tsx";
 import { stackLink } from "./service-list.tsx";
@@ -56,7 +56,8 @@ function Scaling({ id }: { readonly id: string }) {
 export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: Props) {
   const { service, colour, running, notReady, wanted, isShort } = found;
   const path = `/services/${service.id}`;
-  const { value: full, error } = useAnswer<ApiService>(path, { version: service.updatedAtMs });
+  const answer = useAnswer<ApiService>(path, { version: service.updatedAtMs });
+  const full = answer.last;
   const rollout = full === null ? null : rolloutOf(service, full.Spec, tasks);
   const sorted = [...tasks].sort((a, b) => a.slot - b.slot || b.createdAtMs - a.createdAtMs);
   const isPast = (task: FeedTask): boolean =>
@@ -107,7 +108,7 @@ export function ServicePage({ found, tasks, networkName, view, sites, nowMs }: P
         )}
       </dl>
       {mayWrite() && full !== null && <ServiceActions key={service.id} found={found} full={full} />}
-      {error !== "" && <p class="trouble">{error}</p>}
+      <Stale what="The service" answer={answer} />
       {full !== null && readService(full.Spec).schedule !== null && (
         <SchedulePane service={service} tasks={tasks} nowMs={nowMs} />
       )}

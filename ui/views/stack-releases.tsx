@@ -6,7 +6,7 @@ import { taskPhase } from "../core/cluster.ts";
 import { dateTime } from "../core/text.ts";
 import { useOwnAnswer } from "../use-answer.ts";
 import { type Change, ChangePane } from "./change-pane.tsx";
-import { Unread } from "./parts.tsx";
+import { Stale } from "./parts.tsx";
 import { rollback } from "./project-changes.ts";
 
 /** The feed does not have releases. */
@@ -22,13 +22,14 @@ interface Props {
 /** The history of a stack, the newest release first. */
 export function StackReleases({ stack, picture, version }: Props) {
   const [change, setChange] = useState<Change | null>(null);
-  const { value, error } = useOwnAnswer(
+  const answer = useOwnAnswer(
     "GET /swarmd/v1/stacks/{name}/releases",
     { params: { name: stack } },
     { everyMs: POLL_MS, version },
   );
-  if (!value?.releases.length) return <Unread what="The releases" error={error} />;
-  const { releases, current, outside } = value;
+  const stale = <Stale what="The releases" answer={answer} />;
+  if (!answer.last?.releases.length) return stale;
+  const { releases, current, outside } = answer.last;
   const stateText = ({ number, state }: ReleaseView): string => {
     if (number !== current || state !== "deployed") return state;
     return outside === null ? "current" : "current, with changes";
@@ -40,6 +41,7 @@ export function StackReleases({ stack, picture, version }: Props) {
   return (
     <section aria-label="Releases">
       <h2>Releases</h2>
+      {stale}
       {change !== null && (
         <ChangePane key={change.title} change={change} onClose={() => setChange(null)} />
       )}

@@ -17,7 +17,7 @@ import { bytes, dateTime, shortId } from "../core/text.ts";
 import { UsageContext } from "../usage.ts";
 import { useAnswer } from "../use-answer.ts";
 import { LogPane } from "./log-pane.tsx";
-import { Commands, Fact, HostLink, TaskTable } from "./parts.tsx";
+import { Commands, Fact, HostLink, Stale, TaskTable } from "./parts.tsx";
 import { TerminalPane } from "./terminal-pane.tsx";
 
 interface Props {
@@ -46,7 +46,8 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
   const isLost = isUnknown(task, view);
   const isRunning = stateText(task, view) === "running";
   const path = `/tasks/${task.id}`;
-  const { value: full } = useAnswer<ApiTask>(path, { version: task.containerId });
+  const answer = useAnswer<ApiTask>(path, { version: task.containerId });
+  const full = answer.last;
   const used = useContext(UsageContext).tasks.get(task.id);
   return (
     <>
@@ -55,6 +56,7 @@ export function TaskPage({ task, life, others, view, nowMs }: Props) {
         <small class={phase === "failed" || isLost ? "bad" : ""}>{stateText(task, view)}</small>
       </h1>
       {(task.err !== "" || isLost) && <p class="card urgent">{reasonText(task, view)}</p>}
+      <Stale what="The task" answer={answer} />
       <dl class="summary">
         <Fact name="Host">
           <HostLink id={task.nodeId} view={view} />

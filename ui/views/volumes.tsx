@@ -11,6 +11,7 @@ import { type Answer, useOwnAnswer } from "../use-answer.ts";
 import { Unread } from "./parts.tsx";
 
 type Volume = VolumeView & Partial<VolumeDetails>;
+type VolumesAnswer = Omit<Answer<readonly Volume[]>, "last">;
 
 const placeOf = ({ nodeId, name }: Volume): string => `${nodeId}/${name}`;
 
@@ -18,7 +19,7 @@ const placeOf = ({ nodeId, name }: Volume): string => `${nodeId}/${name}`;
  * All volumes. Only the nodes know the sizes and the copies without a record. Measuring costs them work, so
  * they are asked less often than the manager.
  */
-export function useVolumes(): Answer<readonly Volume[]> {
+export function useVolumes(): VolumesAnswer {
   const recorded = useOwnAnswer("GET /swarmd/v1/volumes", { query: { all: true, quick: true } });
   const { value: measured } = useOwnAnswer(
     "GET /swarmd/v1/volumes",
@@ -33,7 +34,7 @@ export function useVolumes(): Answer<readonly Volume[]> {
 }
 
 interface Props {
-  readonly volumes: Answer<readonly Volume[]>;
+  readonly volumes: VolumesAnswer;
   readonly isShown?: (volume: Volume) => boolean;
   readonly nowMs: number;
 }
