@@ -21,6 +21,12 @@ import { OLDER_LINES } from "../support/page-nodes.ts";
 
 const PROGRAM = resolve(import.meta.dirname, "../../dist/swarmd.js");
 const MAX_CHANGE_BYTES = 2_048;
+/** A script that measures how much of the first chart's row of incidents is red. */
+const RED_SHARE = `{
+  const canvas = document.querySelector(".chart canvas");
+  const { data } = canvas.getContext("2d").getImageData(0, 10, canvas.width, 1);
+  data.filter((value, i) => i % 4 === 0 && value > 200).length / canvas.width;
+}`;
 t.setTimeout(NO_TIMEOUT);
 
 t.test("the command serves the page until Ctrl-C", async t => {
@@ -437,7 +443,28 @@ t.test(
   async t => {
     const browser = await PageBrowser.open({ hosts: 3, tasks: 6 });
     t.teardown(() => browser.close());
-    const { page } = browser;
+    const { page, cluster } = browser;
+    const [untilMs, text] = [Date.now(), "The cluster cannot lose a manager"];
+    const warning = {
+      topic: "4",
+      kind: "problem",
+      text,
+      detail: "",
+      owner: "",
+      amount: 0,
+    } as const;
+    cluster.nodes.incidents.push({
+      ...warning,
+      by: "m1",
+      atMs: untilMs - MS_PER_DAY,
+      untilMs,
+      isOpen: true,
+    });
+    await page.reload();
+    await page.getByRole("region", { name: "Incidents" }).getByText(text).first().waitFor();
+    const red = await eventually(() => page.evaluate<number>(RED_SHARE), { what: "a red mark" });
+    t.ok(red < 0.1, `a lasting warning does not cover the slow hour: ${red} of the row is red`);
+
     const chart = page.locator(".u-over").first();
     const pointAt = async (hoursAgo: number, expected: RegExp) => {
       await eventually(
@@ -456,7 +483,7 @@ t.test(
     await pointAt(PAGE_HOURS_AGO.slow, /\|500\|150\|10 %\|.*\|400 ms\|2.5 s$/);
     await page.mouse.up();
     await page.waitForSelector(".selection .lines");
-    t.match(await page.textContent(".selection"), /was slow.*Meanwhile: m1 waited for its disk/);
+    t.match(await page.textContent(".selection"), /was slow.*Meanwhile: .*m1 waited for its disk/);
     const url = await eventually(() => browser.urls.find(one => one.includes("swarmd-until")), {
       what: "the logs",
     });
@@ -467,5 +494,15 @@ t.test(
       [PAGE_HOURS_AGO.gap, PAGE_HOURS_AGO.slow],
     );
     t.strictSame(browser.complaints, []);
+
+    const json = { message: "there is no leader" };
+    await page.route("**/history/figures?*", route => route.fulfill({ status: 503, json }));
+    await page.getByRole("button", { name: "Week" }).click();
+    await page.getByText(`The history cannot be read: ${json.message}`).waitFor();
+    t.equal(
+      await page.locator(".selection .lines").count(),
+      1,
+      "a failed request leaves the log open",
+    );
   },
 );

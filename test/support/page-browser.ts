@@ -1,14 +1,24 @@
 import { resolve } from "node:path";
-import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import {
+  type Browser,
+  type BrowserContextOptions,
+  chromium,
+  type Locator,
+  type Page,
+  type Request,
+} from "playwright-core";
 import { readPageFiles } from "../../cli/ui/page-files.ts";
 import { UiServer } from "../../cli/ui/server.ts";
 import { browserPath, browserUnavailable } from "./browser-path.ts";
+import { eventually } from "./eventually.ts";
 import { PageCluster, type PageClusterOptions } from "./page-cluster.ts";
 
 const PAGE = resolve(import.meta.dirname, "../../dist/ui");
 const TOKEN = "t".repeat(43);
 /** Long, for slow machines. */
 const TIMEOUT_MS = 300_000;
+/** The usual pause between two requests of the page. */
+const POLL_MS = 5_000;
 
 /** Returns why this machine cannot open the page, or false if it can. */
 export function browserBlocker(): string | false {
@@ -23,6 +33,8 @@ export class PageBrowser {
   readonly urls: string[] = [];
   /** The browser's warnings and errors, also refusals by the content security policy. */
   readonly complaints: string[] = [];
+  /** The GETs that have no answer yet. */
+  readonly #reads = new Set<Request>();
   readonly #close: () => Promise<void>;
 
   private constructor(cluster: PageCluster, page: Page, close: () => Promise<void>) {
@@ -30,7 +42,14 @@ export class PageBrowser {
     this.page = page;
     this.#close = close;
     page.setDefaultTimeout(TIMEOUT_MS);
-    page.on("request", request => this.urls.push(request.url()));
+    page.on("request", request => {
+      this.urls.push(request.url());
+      if (request.method() === "GET") this.#reads.add(request);
+    });
+    page.on("requestfinished", request => this.#reads.delete(request));
+    page.on("requestfailed", request => this.#reads.delete(request));
+    // A reload may drop requests without an event.
+    page.on("domcontentloaded", () => this.#reads.clear());
     page.on("websocket", socket => this.urls.push(socket.url()));
     page.on("console", message => this.complaints.push(message.text()));
     page.on("pageerror", error => this.complaints.push(error.message));
@@ -69,6 +88,21 @@ export class PageBrowser {
     await this.page.clock.install();
     await this.page.reload();
     await this.page.waitForSelector("main > *");
+  }
+
+  /** Advances the page's clock from one of its requests to the next, until the element appears or goes. */
+  async until(element: Locator, state: "visible" | "hidden" = "visible"): Promise<void> {
+    const isReached = async (): Promise<boolean> =>
+      (await element.count()) > 0 === (state === "visible");
+    await eventually(
+      async () => {
+        if (await isReached()) return true;
+        // On a slow machine, the page would give up each read before its answer.
+        if (this.#reads.size === 0) await this.page.clock.fastForward(POLL_MS);
+        return false;
+      },
+      { what: `${element} is ${state}`, everyMs: 100 },
+    );
   }
 
   /** Presses the button of a change, and returns the lines of its plan. */

@@ -58,6 +58,7 @@ interface Place {
 export class PageCluster {
   readonly rig: ControlRig;
   readonly engine = new FakeEngine();
+  readonly nodes = new PageNodes();
   /** New rows are as old as this. */
   #agoMs = 0;
   readonly #clock: Clock = { ...realClock, nowMs: () => Date.now() - this.#agoMs };
@@ -70,7 +71,7 @@ export class PageCluster {
     this.rig = controlRig({
       clock: this.#clock,
       logs: new PageLogs(),
-      asker: new PageNodes(),
+      asker: this.nodes,
     });
     this.#hosts = Array.from({ length: hosts }, (_, i) => ({
       id: i === 0 ? SELF_ID : idOf("node", i + 1),

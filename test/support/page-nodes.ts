@@ -8,8 +8,10 @@ import type {
   ProgramSummary,
   TableSummary,
 } from "../../src/model/node/data-path.ts";
+import type { Incident } from "../../src/model/node/incidents.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import type { NodeUsage } from "../../src/model/node/usage.ts";
+import type { VolumeReport } from "../../src/model/node/volume-work.ts";
 import { SELF_ID } from "./control-rig.ts";
 import { pageFigures, pageIncidents } from "./page-history.ts";
 
@@ -34,6 +36,10 @@ const [DEAF, MUTE] = [2, 3];
 
 /** Nodes with a correct data path, except for one blocked connection. */
 export class PageNodes implements NodeAsker {
+  /** By node id: the names of its volumes. */
+  readonly volumes = new Map<string, readonly string[]>();
+  /** The incidents beside those of the made-up week. */
+  readonly incidents: Incident[] = [];
   readonly #plans = new Map<string, ProbePlan>();
   /** The one node that has figures. */
   #historian: string | undefined;
@@ -59,7 +65,7 @@ export class PageNodes implements NodeAsker {
       case "probe-run":
         return this.#probe(nodeId);
       case "measure-volumes":
-        return { volumes: [], room: { bytes: 100 * GIB, files: 1e6 } };
+        return this.#measure(nodeId, question.names);
       case "kept-logs": {
         const log = {
           taskId: "removed",
@@ -81,7 +87,7 @@ export class PageNodes implements NodeAsker {
         this.#historian ??= nodeId;
         return nodeId === this.#historian ? pageFigures(question) : { subjects: [] };
       case "incidents":
-        return pageIncidents();
+        return { incidents: [...pageIncidents().incidents, ...this.incidents], hasMore: false };
       default:
         return { plain: [], sealed: [] };
     }
@@ -93,6 +99,14 @@ export class PageNodes implements NodeAsker {
 
   expected(): TableSummary {
     return TABLE;
+  }
+
+  #measure(nodeId: string, names: readonly string[]): VolumeReport {
+    const size = { bytes: GIB, files: 10, changedAtMs: 1 };
+    const volumes = (this.volumes.get(nodeId) ?? [])
+      .filter(name => names.includes(name))
+      .map(name => ({ name, obstacle: "", isEmpty: false, size, labels: {}, containers: [] }));
+    return { volumes, room: { bytes: 100 * GIB, files: 1e6 }, hasRsync: true };
   }
 
   /** Each host uses other amounts, always the same. */
