@@ -7,7 +7,8 @@ const MAX_BYTES_EACH = 32;
 const NOISE_BYTES = 24_000;
 /** These load code, and free what the start has left. */
 const WARM_UP_ROUNDS = 2;
-const MAX_ROUNDS = 9;
+/** A round of a whole cluster varies by 100 KB, so a trend needs this many to stand out from the noise. */
+const MAX_ROUNDS = 20;
 
 export interface Growth {
   readonly rounds: number;
