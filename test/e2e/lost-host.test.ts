@@ -46,8 +46,10 @@ t.test(
     t.match(await restore("--yes"), { code: 1, stderr: /w1 is not down/ });
 
     const status = await agency.lose(lab.host("w1"));
+    // A site is listed as down for as long as its task has not started on the other host.
+    const isPassing = (next: string): boolean => /^(?:volume ls --all|ps p\d_web)$/.test(next);
     t.strictSame(
-      status.match(/(?<=Next: swarmd ).*/g)?.filter(next => next !== "volume ls --all"),
+      status.match(/(?<=Next: swarmd ).*/g)?.filter(next => !isPassing(next)),
       ["node ps w1", "volume use --force m1/p4_data"],
       status,
     );
