@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { readService } from "../../src/model/service/read-service.ts";
-import { isStopped } from "../../src/model/service/stopping.ts";
+import { showsStop } from "../../src/model/service/stopped-spec.ts";
 import { collect } from "../argv.ts";
 import { changeEach } from "../changes.ts";
 import { ApiError, filtersQuery } from "../client.ts";
@@ -137,7 +137,7 @@ async function drain(context: CliContext, ref: string, flags: DrainFlags): Promi
   if (flags.moveData === true) {
     const tied = await servicesTiedTo(context, node.ID);
     refuseTies(
-      tied.filter(spec => !isStopped(spec) && !readService(spec).isJob),
+      tied.filter(spec => !showsStop(spec) && !readService(spec).isJob),
       "Nothing was changed. To drain the node anyway, stop each of these services first: " +
         "swarmd compose -p PROJECT stop SERVICE",
     );

@@ -1,4 +1,4 @@
-import { isStopped } from "../../src/model/service/stopping.ts";
+import { showsStop } from "../../src/model/service/stopped-spec.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { changeEach } from "../changes.ts";
 import { type CopyFlags, copyIn, copyOut, type Place, parsePlace } from "../container/archive.ts";
@@ -90,7 +90,7 @@ export async function containersOf(
     const [stopped] = orStopped && down.length === 0 ? replicasOf(stack, tasks) : [];
     if (stopped !== undefined) return [stopped.task];
     const what = index === undefined ? "service" : `replica ${index} of service`;
-    const next = chosen.some(isStopped) ? `start ${service}` : "ps";
+    const next = chosen.some(showsStop) ? `start ${service}` : "ps";
     const text = `${what} ${service} is not running: swarmd compose ${next}`;
     throw new CliError([text, ...down].join("\n"));
   }

@@ -1,6 +1,6 @@
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import { isStopped } from "../../src/model/service/stopping.ts";
+import { showsStop } from "../../src/model/service/stopped-spec.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { isTerminal } from "../../src/model/state/task-state.ts";
 import type { ApiClient } from "../client.ts";
@@ -98,7 +98,7 @@ export async function tasksWithWarnings(
 export function isAtRest(spec: NamedSpec, all: readonly PlacedTask[]): boolean {
   const tasks = all.filter(({ service }) => service === spec.Name);
   if (!tasks.every(({ Status }) => isTerminal(Status.State))) return false;
-  if (isStopped(spec)) return true;
+  if (showsStop(spec)) return true;
   const getsSuccessor = tasks.some(({ DesiredState }) => DesiredState === "running");
   return tasks.length > 0 && !getsSuccessor && readService(spec).schedule === null;
 }

@@ -2,7 +2,7 @@ import { errorMessage } from "../../src/base/errors.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
-import { isStopped } from "../../src/model/service/stopping.ts";
+import { showsStop } from "../../src/model/service/stopped-spec.ts";
 import { scoped, stackOf } from "../../src/model/state/stack-names.ts";
 import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import { claimedVolumes } from "../../src/model/volumes/owners.ts";
@@ -86,7 +86,7 @@ export async function ls(context: CliContext, flags: LsFlags): Promise<void> {
     const exited = flags.all === true ? counts.filter(count => count === 0).length : 0;
     if (running + exited > 0) rows.push({ name, running, exited });
     // Unlike on one machine, a project can be missing here because its host is down.
-    else if (own.some(({ Spec }) => runsContinuously(Spec) && !isStopped(Spec)))
+    else if (own.some(({ Spec }) => runsContinuously(Spec) && !showsStop(Spec)))
       context.warn(`warning: no container of ${name} runs: ${composeCommand(name, "ps")}`);
   }
   printArray(context, rows, PROJECT_COLUMNS, flags, row => row.name);

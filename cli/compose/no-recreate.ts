@@ -1,7 +1,7 @@
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
-import { isStopped } from "../../src/model/service/stopping.ts";
+import { showsStop } from "../../src/model/service/stopped-spec.ts";
 import { belongsTo } from "../compose-file/core/project/hooks.ts";
 import type { CliContext } from "../context.ts";
 import { servicesOf } from "./core/services.ts";
@@ -62,7 +62,7 @@ export async function upWithoutRecreating(
       tasks.filter(task => task.service === spec.Name && isReachable(task)).length <
         readService(spec).replicas;
     const awaited = others
-      .filter(({ spec }) => awaitsAll || isStopped(spec) || lacksReplicas(spec))
+      .filter(({ spec }) => awaitsAll || showsStop(spec) || lacksReplicas(spec))
       .map(({ name }) => name);
     if (awaited.length > 0) await start(context, projectFlags, awaited, flags);
     if (counts.length > 0) await scale(context, projectFlags, counts, flags);

@@ -3,7 +3,7 @@ import type { ProjectRestoreView, RestoreProgress } from "../../src/model/answer
 import { isRefusal } from "../../src/model/api/answer-notes.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
-import { isStopped } from "../../src/model/service/stopping.ts";
+import { showsStop } from "../../src/model/service/stopped-spec.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { composeCommand, undoCommand } from "../../src/model/text/compose-commands.ts";
 import { confirm } from "../confirm.ts";
@@ -126,7 +126,7 @@ async function undo(
     return;
   }
   const { specs } = await statusOf(context, name);
-  const stopped = specs.filter(isStopped).map(({ Name }) => Name);
+  const stopped = specs.filter(showsStop).map(({ Name }) => Name);
   context.out(
     `${[...resultLines(name, done, { ...plan, stopped, siteNotes }), ...wayBack].join("\n")}\n`,
   );

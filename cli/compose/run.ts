@@ -9,7 +9,7 @@ import { specsOf } from "../../src/model/harms/specs.ts";
 import { withForceUpdateOf } from "../../src/model/service/edit-spec.ts";
 import { inPhase } from "../../src/model/service/one-off.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
-import { isStopped } from "../../src/model/service/stopping.ts";
+import { showsStop } from "../../src/model/service/stopped-spec.ts";
 import { attachToJob } from "../container/one-off.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -216,7 +216,7 @@ async function startDependencies(
   const present = new Set(needed.filter(name => !missing.includes(name)));
   const options = { ...images, keepsFiles: true, removeOrphans: false };
   if (missing.length > 0) await up(context, flags, missing, forMissing(options));
-  const halted = [...present].filter(name => isStopped(specNamed(stack, specs, name) ?? {}));
+  const halted = [...present].filter(name => showsStop(specNamed(stack, specs, name) ?? {}));
   const changed = await changedServices(context, { ...project, selected: present }, options);
   const unchanged = halted.filter(name => !changed.includes(name));
   if (unchanged.length > 0) await start(context, flags, unchanged, {});

@@ -1,5 +1,5 @@
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
-import { isStopped } from "../../src/model/service/stopping.ts";
+import { showsStop } from "../../src/model/service/stopped-spec.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { belongsTo } from "../compose-file/core/project/hooks.ts";
 import type { CliContext } from "../context.ts";
@@ -126,11 +126,11 @@ export function tellLeftOut(
   command: "down" | "stop" | "start" | "restart",
 ): void {
   const isConcerned = (spec: NamedSpec): boolean =>
-    command === "down" || isStopped(spec) === (command === "start");
+    command === "down" || showsStop(spec) === (command === "start");
   const left = all.filter(spec => !chosen.includes(spec) && isConcerned(spec));
   if (isNamed || left.length === 0) return;
   context.warn(
-    `Left ${left.every(isStopped) ? "stopped" : "running"}, because the files and profiles ` +
+    `Left ${left.every(showsStop) ? "stopped" : "running"}, because the files and profiles ` +
       `do not select them: ${shortNames(stack, left).join(", ")}\n` +
       `For all services of the project: swarmd compose -p ${stack} ${command}`,
   );

@@ -9,7 +9,7 @@ import { harmsOfCheckout } from "../../src/model/harms/table.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { isRestartable, withoutCompanions } from "../../src/model/service/restartable.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
-import { isStopped, stopped } from "../../src/model/service/stopping.ts";
+import { showsStop, stopped } from "../../src/model/service/stopped-spec.ts";
 import type { Provenance, ReleaseFiles } from "../../src/model/state/release-rows.ts";
 import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import { realClock } from "../../src/system/real.ts";
@@ -181,7 +181,7 @@ async function prepareDraft(
 async function unstarted(context: CliContext, draft: Draft, flags: UpFlags): Promise<Draft> {
   const { outcome } = await askLeader(context, { ...draft, held: [] }, flags);
   const renewed = (outcome.steps ?? []).flatMap(({ name, before, after }) =>
-    after && (before === null || isStopped(before) || !sameTasks(before, after)) ? name : [],
+    after && (before === null || showsStop(before) || !sameTasks(before, after)) ? name : [],
   );
   const forced = flags.forceRecreate ? recreatedBy(draft).map(({ Name }) => Name) : [];
   return { ...draft, held: [...renewed, ...forced] };
@@ -198,7 +198,7 @@ function withHeld(request: StackRequest, held: readonly string[]): StackRequest 
 async function untilCreated(context: CliContext, plan: Plan, flags: UpFlags): Promise<void> {
   const { name } = plan.project;
   const { specs } = await statusOf(context, name);
-  const idle = specs.filter(spec => plan.held?.includes(spec.Name) && isStopped(spec));
+  const idle = specs.filter(spec => plan.held?.includes(spec.Name) && showsStop(spec));
   if (idle.length === 0) return;
   await untilStopped(
     context,

@@ -3,6 +3,7 @@ import { withStoredDigest } from "../model/service/edit-spec.ts";
 import { OFF } from "../model/service/options/backup.ts";
 import { readService } from "../model/service/read-service.ts";
 import { knownSchedule } from "../model/service/schedule.ts";
+import { apiSpecOf } from "../model/service/stopped-spec.ts";
 import type { StateView } from "../model/state/view.ts";
 import { normalizeServiceSpec, validateServiceSpec } from "../model/validation/service.ts";
 import { readDueTimes } from "../orchestrator/due-times.ts";
@@ -31,7 +32,7 @@ export function readSpec(
   const given = normalizeServiceSpec(input);
   const named = given.Name === "" ? { ...given, Name: fallbackName } : given;
   const sent = withMainService(view, resolveNetworks(view, named), input);
-  const present = ref === null ? undefined : findService(view, ref).spec;
+  const present = ref === null ? undefined : apiSpecOf(findService(view, ref));
   const spec =
     present === undefined ? sent : withoutStaleAddresses(withStoredDigest(sent, present), present);
   validateServiceSpec(spec, present);

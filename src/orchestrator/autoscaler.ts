@@ -4,7 +4,7 @@ import { errorMessage, isSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { askAll, type QuestionCarrier } from "../model/node/ask.ts";
 import type { Question } from "../model/node/questions.ts";
-import { activeScale, replicasOf } from "../model/service/replicas.ts";
+import { replicasOf, scaleOf } from "../model/service/replicas.ts";
 import { patchOf } from "../model/state/change.ts";
 import type { Service } from "../model/state/rows.ts";
 import type { StateView } from "../model/state/view.ts";
@@ -20,8 +20,8 @@ export interface AutoscalerDeps {
   readonly logger: Logger;
 }
 
-function isScaled({ spec, pendingDelete }: Service): boolean {
-  return !pendingDelete && activeScale(spec) !== null;
+function isScaled(service: Service): boolean {
+  return !service.pendingDelete && scaleOf(service) !== null;
 }
 
 /** The services whose replicas follow their load. */
@@ -40,7 +40,7 @@ export async function measureLoads(
   signal: AbortSignal,
 ): Promise<Loads> {
   const tasks = services.flatMap(service => {
-    const scale = activeScale(service.spec);
+    const scale = scaleOf(service);
     return measuredTasks(view, service, nowMs).map(({ id, nodeId }) => ({ id, nodeId, scale }));
   });
   const needingUsage = tasks.filter(({ scale }) =>
@@ -116,7 +116,7 @@ async function scaleService(
   signal: AbortSignal,
 ): Promise<void> {
   const service = store.view.table("services").get(id);
-  const scale = service === undefined ? null : activeScale(service.spec);
+  const scale = service === undefined ? null : scaleOf(service);
   if (service === undefined || scale === null) return;
   const present = replicasOf(service);
   const advice = advise(store.view, service, scale, { loads, nowMs: clock.nowMs() });

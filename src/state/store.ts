@@ -1,6 +1,7 @@
 import { type Clock, sleep } from "../base/clock.ts";
 import { assert, errorMessage, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import { inStoredForm } from "../model/service/stored-stops.ts";
 import type { Change, Commit, TransactionResult } from "../model/state/change.ts";
 import type {
   Member,
@@ -191,7 +192,8 @@ export class ReplicatedStore implements StateStore, StateMachine {
     if (raft === null) throw new SwarmError("unavailable", "this manager is still starting");
     const nowMs = this.#clock.nowMs();
     const features = this.gate.propose(changes);
-    const data = encodeTransaction({ nowMs, changes, features, ...(by && { by }) });
+    const stored = changes.map(change => inStoredForm(this.view, change));
+    const data = encodeTransaction({ nowMs, changes: stored, features, ...(by && { by }) });
     const beganMs = this.#clock.monoMs();
     const result = (await raft.propose(data, signal)) as TransactionResult;
     if (!result.ok) throw new SwarmError(result.code, result.message);

@@ -502,7 +502,7 @@ t.test("failed requests close no plan and no form", { skip: browserBlocker() }, 
   await t.test("of a schedule", async t => {
     const web = store.view.serviceByName("web");
     const spec = { ...NO_SPEC, ...web?.spec, Labels: { "swarmd.cron": "0 3 * * *" } };
-    const schedule = nextScheduleState(store.view, null, spec, Date.now());
+    const schedule = nextScheduleState(store.view, null, { spec }, Date.now());
     store.put({ op: "patch", table: "services", id: web?.id ?? "", fields: { spec, schedule } });
     await browser.go(`#/services/${web?.id}`);
     await browser.plan("Suspend the schedule");

@@ -164,7 +164,7 @@ t.test("a schedule runs and pauses on request", { skip: browserBlocker() }, asyn
   const [web] = store.view.table("services").all();
   const id = web?.id ?? "";
   const spec = { ...NO_SPEC, ...web?.spec, Labels: { "swarmd.cron": "0 3 * * *" } };
-  const schedule = nextScheduleState(store.view, null, spec, Date.now());
+  const schedule = nextScheduleState(store.view, null, { spec }, Date.now());
   store.put({ op: "patch", table: "services", id, fields: { spec, schedule } });
   await browser.go(`#/services/${id}`);
   const press = async (title: string): Promise<void> => {

@@ -52,9 +52,9 @@ const MUTANTS: Readonly<Record<string, readonly [Rule, ...Edit[]]>> = {
   "a stopped service has one slot": [
     "code and data fit",
     {
-      file: "src/model/service/read-service.ts",
-      from: "docker.labels[STOPPED_LABEL] ?? 0",
-      to: "0",
+      file: "src/model/volumes/users.ts",
+      from: "for (const slot of slotsOf(service)) {",
+      to: "for (const slot of service.isStopped ? [1] : slotsOf(service)) {",
     },
   ],
   "retention keeps the last backup of a day, however partial": [

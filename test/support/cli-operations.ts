@@ -3,6 +3,7 @@ import { toHttpError } from "../../src/api/errors.ts";
 import { createServiceChanges } from "../../src/control/core/services/service-rows.ts";
 import type { LifecycleRequest, ProjectPlan } from "../../src/model/answers/project-plan.ts";
 import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts";
+import { apiSpecOf, intentOf } from "../../src/model/service/stopped-spec.ts";
 import type { Seen } from "./cli-rig.ts";
 import { ProjectCluster } from "./project-cluster.ts";
 
@@ -17,8 +18,8 @@ interface Operating {
 export function operating(specs: readonly ServiceSpec[]): Operating {
   const cluster = new ProjectCluster();
   const { view } = cluster.store;
-  for (const spec of specs as readonly NamedSpec[])
-    cluster.store.put(...createServiceChanges(spec.Name, spec, { view, nowMs: 0 }));
+  for (const { spec, isStopped } of (specs as readonly NamedSpec[]).map(intentOf))
+    cluster.store.put(...createServiceChanges(spec.Name, spec, { view, nowMs: 0 }, { isStopped }));
   const changed: NamedSpec[] = [];
   const answer = async ({ url, body }: Seen): Promise<unknown> => {
     const args = { name: "shop", request: body as LifecycleRequest, isPlan: /plan=true/.test(url) };
@@ -31,7 +32,7 @@ export function operating(specs: readonly ServiceSpec[]): Operating {
         : cluster.call("stack.operate", { ...args, action, id: cluster.newId() }));
       for (const line of args.isPlan ? [] : plan.changes) {
         const name = line.replace(/^\w+ (?:service shop_)?(\S+).*/, "shop_$1");
-        changed.push(...[view.table("services").get(name) ?? []].flat().map(({ spec }) => spec));
+        changed.push(...[view.table("services").get(name) ?? []].flat().map(apiSpecOf));
       }
       return plan;
     } catch (error) {

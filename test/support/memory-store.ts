@@ -1,6 +1,7 @@
 import type { Clock } from "../../src/base/clock.ts";
 import { SwarmError } from "../../src/base/errors.ts";
 import { silentLogger } from "../../src/base/logger.ts";
+import { inStoredForm } from "../../src/model/service/stored-stops.ts";
 import type { Change, Commit } from "../../src/model/state/change.ts";
 import type { StateView } from "../../src/model/state/view.ts";
 import { encodeTransaction } from "../../src/state/core/transaction-codec.ts";
@@ -39,7 +40,19 @@ export class MemoryStore implements StateStore {
    * reject.
    */
   put(...changes: readonly Change[]): number {
+    return this.#propose(changes);
+  }
+
+  /** Like `put`, but stores the changes unconverted, as a leader of the previous release does. */
+  putAsStored(...changes: readonly Change[]): number {
     return this.#apply(changes);
+  }
+
+  #propose(changes: readonly Change[], by?: string): number {
+    return this.#apply(
+      changes.map(change => inStoredForm(this.view, change)),
+      by,
+    );
   }
 
   #apply(changes: readonly Change[], by?: string): number {
@@ -59,7 +72,7 @@ export class MemoryStore implements StateStore {
     signal.throwIfAborted();
     this.submits += 1;
     if (this.failWith !== null) throw this.failWith;
-    return { index: this.#apply(changes, by) };
+    return { index: this.#propose(changes, by) };
   }
 
   /** Replaces the state with that of another store, as a snapshot of the leader does. */

@@ -1,6 +1,7 @@
 import type { Change } from "../../src/model/state/change.ts";
 import type { TaskStatus } from "../../src/model/state/rows.ts";
 import type { TaskState } from "../../src/model/state/task-state.ts";
+import { OWN_VERSION } from "../../src/model/state/versions.ts";
 import type { StateView } from "../../src/model/state/view.ts";
 import { aCluster, aService, aStatus, aTask, createService } from "./rows.ts";
 
@@ -31,6 +32,13 @@ function oldService(id: string, message: string): readonly Change[] {
   return createService(aService({ id, spec, updateStatus }));
 }
 
+function oldStoppedService(id: string): readonly Change[] {
+  const previousSpec = { Name: id, Mode: { Replicated: { Replicas: 2 } } };
+  const Labels = { "swarmd.compose.stopped": "2" };
+  const spec = { Name: id, Labels, Mode: { Replicated: { Replicas: 0 } } };
+  return createService(aService({ id, spec, previousSpec }));
+}
+
 function oldVolume(nodeId: string, name: string, isHome: boolean): Change {
   const place = { id: `${nodeId}/${name}`, name, nodeId, serviceName: "", slot: 0 };
   return createRow("volumes", { ...place, kind: "kept", releasedTask: isHome ? null : "" });
@@ -53,6 +61,12 @@ function oldCertificate(id: string, fields: object = {}): Change {
   });
 }
 
+/** The rows, and the rise of the cluster's version for which some steps wait. */
+export function upgradedRows(): readonly Change[] {
+  const fields = { clusterVersion: OWN_VERSION };
+  return [...oldRows(), { op: "patch", table: "cluster", id: "cluster", fields }];
+}
+
 export function oldRows(): readonly Change[] {
   const { lastMigration: _last, clusterVersion: _version, ...cluster } = aCluster();
   const told = { kind: "node", text: "n1 is down", owner: "" };
@@ -60,6 +74,7 @@ export function oldRows(): readonly Change[] {
     createRow("cluster", cluster),
     ...oldService("auto", "rollback completed; update rolled back due to failure of task t1"),
     ...oldService("manual", "rollback completed"),
+    ...oldStoppedService("halted"),
     oldTask("unhealthy", "running", "dockerexec: unhealthy container"),
     oldTask("rebooted", "failed", "exit (255): the Docker Engine or the host was restarted"),
     oldTask("stopped", "failed", "the Docker Engine has stopped"),

@@ -15,6 +15,7 @@ import type { NamedSpec, ServiceSpec } from "../../src/model/api/service-spec.ts
 import type { ComposeMount } from "../../src/model/node/compose-mounts.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { apiSpecOf } from "../../src/model/service/stopped-spec.ts";
 import { patchOf } from "../../src/model/state/change.ts";
 import type { WayBack } from "../../src/model/state/release-rows.ts";
 import { isTerminal, isWanted } from "../../src/model/state/task-state.ts";
@@ -208,9 +209,10 @@ export class ProjectCluster extends SimCluster {
 
   /** As `service update` does. */
   async update(name: string, edit: (spec: NamedSpec) => ServiceSpec): Promise<void> {
-    const { id: ref, version, spec } = await this.call("service.get", { ref: `shop_${name}` });
+    const service = await this.call("service.get", { ref: `shop_${name}` });
+    const { id: ref, version } = service;
     const unused = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
-    await this.call("service.update", { ref, version, spec: edit(spec), ...unused });
+    await this.call("service.update", { ref, version, spec: edit(apiSpecOf(service)), ...unused });
   }
 
   /** As `compose restart` does for one service, without its checks. */

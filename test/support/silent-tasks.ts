@@ -17,7 +17,7 @@ export function silentTasks(view: StateView): readonly Task[] {
 function isHeld(view: StateView, task: Task): boolean {
   const service = view.table("services").get(task.serviceId);
   // The tasks of these services are about to be ended, after those of their dependents.
-  if (service === undefined || service.pendingDelete || isStopped(service.spec)) return false;
+  if (service === undefined || service.pendingDelete || isStopped(service)) return false;
   // The search for volumes asks the nodes, and names those that are slow to answer.
   if (!isWanted(task.desiredState) || task.seeksVolumes === true) return false;
   const { state } = task.status;

@@ -142,7 +142,11 @@ export class SimCluster {
   }
 
   addService(id: string, spec: NamedSpec): void {
-    const startWait = nextStartWait(null, spec, { nowMs: this.clock.nowMs(), runsAsJob: false });
+    const startWait = nextStartWait(
+      null,
+      { spec },
+      { nowMs: this.clock.nowMs(), runsAsJob: false },
+    );
     this.store.put(...createService(aService({ id, spec, allocated: false, startWait })));
   }
 
@@ -152,7 +156,7 @@ export class SimCluster {
     if (old === undefined) throw new Error(`no service ${serviceId}`);
     const specVersion = old.specVersion + 1;
     const runsAsJob = readService(spec).isJob;
-    const startWait = nextStartWait(old, spec, { nowMs: this.clock.nowMs(), runsAsJob });
+    const startWait = nextStartWait(old, { spec }, { nowMs: this.clock.nowMs(), runsAsJob });
     const jobIteration = old.jobIteration + Number(runsAsJob && !sameTasks(old.spec, spec));
     const id = specRowId(serviceId, specVersion);
     this.store.put(

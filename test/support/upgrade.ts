@@ -196,6 +196,20 @@ async function mixedCluster(t: Test, host: LabHost, old: LabHost): Promise<void>
   await t.rejects(host.swarmDocker(create.split(" ")), /node m3 runs an older swarmd/);
 }
 
+/** The new leader starts what the old one has stopped, and stops it so that all managers know. */
+async function mixedStop(t: Test, lab: Lab, old: LabHost): Promise<void> {
+  await must(old, "service", "scale", "-d", "shop_rests=1");
+  await untilRunning(old, "shop_rests", 1);
+  const kept = (await census(lab.hosts())).find(({ name }) => name.includes("rests"));
+  const own = kept && (await lab.host(kept.host).docker(["exec", kept.id, "ls", "/own"]));
+  t.equal(own, "/own\n", "it has its old container");
+  await must(old, "service", "scale", "-d", "shop_rests=0");
+  await untilRunning(old, "shop_rests", 0);
+  const Spec = { Labels: { "swarmd.compose.stopped": "1" }, Mode: { Replicated: { Replicas: 0 } } };
+  for (const manager of lab.hosts().filter(({ role }) => role === "manager"))
+    t.hasStrict(await api(manager, "GET", "/services/shop_rests"), { Spec }, manager.name);
+}
+
 /** The new release leads, while a manager of the old one follows. */
 async function upgradeInTurn(t: Test, lab: Lab): Promise<void> {
   const [m1, m2, m3, w1] = [lab.host("m1"), lab.host("m2"), lab.host("m3"), lab.host("w1")];
@@ -215,6 +229,7 @@ async function upgradeInTurn(t: Test, lab: Lab): Promise<void> {
   await must(m3, "service", "scale", "-d", "app=4");
   await untilRunning(m3, "app", 4);
   await t.test("a mixed cluster", t => mixedCluster(t, m1, m3));
+  await t.test("a stop in a mixed cluster", t => mixedStop(t, lab, m3));
   await upgrade(lab, m3);
   await until("the cluster's version rises", async () => (await versionOf(m1)) === OWN_VERSION);
   t.notMatch(await m1.swarmd(["node", "ls"]), "SWARMD VERSION");

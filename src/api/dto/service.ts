@@ -13,6 +13,8 @@ import {
   withDefaults,
 } from "../../model/service/spec-json.ts";
 import { waitingUpdate } from "../../model/service/start-order.ts";
+import { apiSpecOf } from "../../model/service/stopped-spec.ts";
+import { previousIntent } from "../../model/service/stopping.ts";
 import type { Service, UpdateStatus } from "../../model/state/rows.ts";
 import { dockerText, updateText } from "../../model/state/update-text.ts";
 import { metaDto, optional, timeText } from "./common.ts";
@@ -31,13 +33,14 @@ export function serviceDto(
   // Autoscaling changes the number of replicas without changing the stored spec. Show the actual number,
   // because Docker's clients wait until as many tasks run as the spec says.
   const replicas = replicasOf(service);
-  const isScaled = replicas !== readService(service.spec).replicas;
-  const present = isScaled ? withReplicas(service.spec, replicas) : service.spec;
+  const shown = apiSpecOf(service);
+  const present = replicas === readService(shown).replicas ? shown : withReplicas(shown, replicas);
+  const previous = previousIntent(service);
   const spec = options.insertDefaults ? withDefaults(present) : present;
   return {
     ...metaDto(service),
     Spec: options.showsPin ? pinnedSpecDto(spec) : serviceSpecDto(spec),
-    ...(service.previousSpec ? { PreviousSpec: serviceSpecDto(service.previousSpec) } : {}),
+    ...(previous ? { PreviousSpec: serviceSpecDto(apiSpecOf(previous)) } : {}),
     Endpoint: endpointDto(service.endpoint),
     ...(update ? { UpdateStatus: updateStatusDto(update) } : {}),
     ...(status === null

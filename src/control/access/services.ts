@@ -9,6 +9,8 @@ import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { withFullNames, withFullNamesOf } from "../../model/service/short-names.ts";
 import { sameService } from "../../model/service/spec-equality.ts";
+import { apiSpecOf, intentOf } from "../../model/service/stopped-spec.ts";
+import { previousIntent } from "../../model/service/stopping.ts";
 import type { Service } from "../../model/state/rows.ts";
 import { parseImageReference } from "../../model/text/reference.ts";
 import { normalizeServiceSpec } from "../../model/validation/service.ts";
@@ -89,19 +91,20 @@ export function checkServiceUpdate<Args extends Update>(asked: Asked, args: Args
   checkNetworkAccess(asked, known, service.spec);
   const spec = withFullNamesOf(readSpec(view, withCredentials, args.ref), service.spec);
   const allowed = withOwnNames(asked, withCredentials, spec, service.spec);
-  if (needsOnlyOperator(service.spec, withClosedPorts(view, spec))) return allowed;
+  if (needsOnlyOperator(apiSpecOf(service), withClosedPorts(view, spec))) return allowed;
   if (!isAtLeast(role, "deploy")) throw updateRefusal(asked, service);
   checkClaims(asked, spec, service.spec, "deploy");
   // Check the previous spec too, because a failed update rolls back to it.
-  const { previousSpec } = previousSpecAfter(service, spec, asked);
+  const { previousSpec } = previousSpecAfter(service, intentOf(spec), asked);
   if (previousSpec !== null) checkClaims(asked, previousSpec, service.spec, "deploy");
   return allowed;
 }
 
 /** Refuses a rollback to a spec that has privileges or resources which the person may not use. */
 export function checkRollback(asked: Asked, { ref }: Pick<Update, "ref">): void {
-  const { spec, previousSpec } = findService(asked.view, ref);
-  if (previousSpec !== null) checkReturn(asked, spec, previousSpec);
+  const service = findService(asked.view, ref);
+  const previous = previousIntent(service);
+  if (previous !== null) checkReturn(asked, apiSpecOf(service), apiSpecOf(previous));
 }
 
 /** Checks a rollback to an earlier spec. `earlier` is undefined if the service did not exist then. */

@@ -1,6 +1,7 @@
 import { SwarmError } from "../../base/errors.ts";
 import { keyValue } from "../../base/text.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { apiSpecOf } from "../../model/service/stopped-spec.ts";
 import { taskName } from "../../model/service/task-context.ts";
 import { hostnameOf, type Node, type Service, type Task } from "../../model/state/rows.ts";
 import { TASK_STATES } from "../../model/state/task-state.ts";
@@ -59,7 +60,7 @@ export function serviceTest(filters: Filters): Test<Service> {
   const modes = valuesOf(filters, "mode");
   const runtimes = valuesOf(filters, "runtime");
   return service =>
-    isNamed(service) &&
+    isNamed({ id: service.id, spec: apiSpecOf(service) }) &&
     (modes.length === 0 || modes.includes(readService(service.spec).mode)) &&
     hasPrefix("container", runtimes);
 }

@@ -5,7 +5,6 @@ import { imagesOf } from "../../model/service/images.ts";
 import { isClusterImage } from "../../model/service/options/cluster-image.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { runsContinuously } from "../../model/service/role.ts";
-import { isStopped } from "../../model/service/stopping.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isServing } from "../../model/state/serving.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
@@ -70,13 +69,13 @@ export function needsOfRestore(view: StateView, specs: readonly NamedSpec[]): re
   });
 }
 
-/** The images that a rollback needs. `specs` are those of the services that change. */
+/** The images that a rollback needs. `specs` are those of the services that change. Stopped ones stay so. */
 export function needsOfRollback(
   view: StateView,
   specs: readonly NamedSpec[],
   nowMs: number,
 ): readonly ImageNeed[] {
-  const running = specs.filter(spec => !isStopped(spec));
+  const running = specs.filter(spec => !view.serviceByName(spec.Name)?.isStopped);
   const inPlace = running.flatMap(spec => needsOfServiceRollback(view, spec, nowMs));
   return [...inPlace, ...needsOfRestore(view, running)].filter(({ nodeIds }) => nodeIds.length > 0);
 }

@@ -4,6 +4,7 @@ import { automaticRollbacks } from "./003-automatic-rollbacks.ts";
 import { lostWrites } from "./004-lost-writes.ts";
 import { certificateAuthorities } from "./005-certificate-authorities.ts";
 import { problemGrades } from "./006-problem-grades.ts";
+import { stopFields } from "./007-stop-fields.ts";
 import type { RowStep } from "./step.ts";
 
 /** A step's number is its place here, from 1. Clusters store that number, so only append. */
@@ -14,4 +15,5 @@ export const ROW_STEPS: readonly RowStep[] = [
   lostWrites,
   certificateAuthorities,
   problemGrades,
+  stopFields,
 ];

@@ -1,10 +1,12 @@
 import type { ServiceSpec } from "../api/service-spec.ts";
-import { unscoped } from "../state/stack-names.ts";
+import type { Service } from "../state/rows.ts";
+import { stackOf, unscoped } from "../state/stack-names.ts";
 import { givenName } from "./options/cluster-image.ts";
 import { FILES_TAG } from "./options/project-files.ts";
 import { type SpecChange, specChanges } from "./spec-changes.ts";
 import { serviceSpecDto } from "./spec-json.ts";
-import { asReleased, isStopped } from "./stopping.ts";
+import { apiSpecOf, showsStop, started } from "./stopped-spec.ts";
+import { asReleased, previousIntent } from "./stopping.ts";
 
 /** Summarizes the change of a service in the words of compose files, for plans and release histories. */
 
@@ -45,14 +47,14 @@ function wordOf({ what, before, after }: SpecChange): string {
 
 /**
  * Summarizes a change, such as `web: image, variable PORT`. It has no values, because viewers can read
- * it.
+ * it. The specs have the form of the API.
  */
 export function changeLine(stack: string, before?: ServiceSpec, after?: ServiceSpec): string {
   const name = unscoped(stack, (after ?? before)?.Name ?? "");
   if (before === undefined) return `${name}: new`;
   if (after === undefined) return `${name}: removed`;
-  const changes = specChanges(withDigest(asReleased(before)), withDigest(asReleased(after)));
-  const start = isStopped(before) && !isStopped(after) ? ["start"] : [];
+  const changes = specChanges(compared(before), compared(after));
+  const start = showsStop(before) && !showsStop(after) ? ["start"] : [];
   const jobWord = idleJobWord(before, after);
   const named = changes.map(change =>
     jobWord !== null && change.what.startsWith("Mode") ? jobWord : wordOf(change),
@@ -63,6 +65,13 @@ export function changeLine(stack: string, before?: ServiceSpec, after?: ServiceS
   return `${name}: ${summary || "runs again"}`;
 }
 
+/** Summarizes the last update of the service. Null if it has no previous spec. */
+export function lastChangeLine(service: Service): string | null {
+  const previous = previousIntent(service);
+  const stack = stackOf(service.spec.Labels);
+  return previous && changeLine(stack, apiSpecOf(previous), apiSpecOf(service));
+}
+
 /** The word for a changed mode if the job is idle before or after the change. Else null. */
 function idleJobWord(before: ServiceSpec, after: ServiceSpec): string | null {
   if (isIdleJob(after)) return "does not run now";
@@ -71,10 +80,11 @@ function idleJobWord(before: ServiceSpec, after: ServiceSpec): string | null {
 
 /** Whether the job has zero completions, as after a rollback that must not run it again. */
 function isIdleJob(spec: ServiceSpec): boolean {
-  return !isStopped(spec) && spec.Mode?.ReplicatedJob?.TotalCompletions === 0;
+  return !showsStop(spec) && spec.Mode?.ReplicatedJob?.TotalCompletions === 0;
 }
 
 /** The spec in Docker's form, plus the full image name: that form hides the digest of a cluster image. */
-function withDigest(spec: ServiceSpec): object {
+function compared(apiSpec: ServiceSpec): object {
+  const spec = asReleased(started(apiSpec));
   return { ...serviceSpecDto(spec), Image: spec.TaskTemplate?.ContainerSpec?.Image };
 }

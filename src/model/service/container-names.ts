@@ -53,7 +53,7 @@ export function stoppedServiceNamed(view: StateView, name: string): Service | un
     return name === given || name === numberedName(stack, spec.Name, 1);
   };
   const isMeant = (service: Service): boolean =>
-    isStopped(service.spec) ? hasName(service) : endedStopNamed(view, service, name) !== undefined;
+    isStopped(service) ? hasName(service) : endedStopNamed(view, service, name) !== undefined;
   return view
     .table("services")
     .unordered()

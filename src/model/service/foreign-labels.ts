@@ -3,6 +3,7 @@ import type { Service } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
 import type { TRAEFIK_RULES } from "./options/traefik-labels.ts";
 import { readService } from "./read-service.ts";
+import { replicasOf } from "./replicas.ts";
 
 /**
  * swarmd can act on the labels of Traefik and swarm-cronjob, so that a cluster can drop these tools. It
@@ -29,9 +30,9 @@ export function understands(
 /** Matches a socket, or a directory that contains the socket of Docker or swarmd. */
 const SOCKET = /\.sock$|^(?:\/var)?\/run(?:\/docker|\/swarmd)?\/?$/;
 
-function runsTool({ spec, pendingDelete }: Service, labels: ForeignLabels): boolean {
-  const { replicas, image } = readService(spec);
-  return !pendingDelete && replicas !== 0 && TOOLS[labels].test(image);
+function runsTool(service: Service, labels: ForeignLabels): boolean {
+  const { image } = readService(service.spec);
+  return !service.pendingDelete && replicasOf(service) !== 0 && TOOLS[labels].test(image);
 }
 
 function mountsSocket({ spec }: Service): boolean {

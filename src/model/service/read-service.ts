@@ -32,10 +32,7 @@ export interface ServiceSettings
   readonly rollback: UpdatePolicy;
   /** The template for the containers' host name; empty for that of the Engine. */
   readonly hostname: string;
-  /**
-   * The number of replicas that own volumes. A stopped service runs none but, unlike scaling to 0,
-   * keeps them.
-   */
+  /** Like `replicas`, but also right for a stopped service in the form of the API (stopped-spec.ts). */
   readonly startedReplicas: number;
 }
 

@@ -2,6 +2,8 @@ import type { ServiceSpec } from "../api/service-spec.ts";
 import type { Service } from "../state/rows.ts";
 import { SCALE_LABEL, type Scale } from "./options/scale.ts";
 import { readService } from "./read-service.ts";
+import type { Intent } from "./stopped-spec.ts";
+import { isStopped } from "./stopping.ts";
 
 /**
  * The number of replicas of a service. With autoscaling, that number is in `Service.scaledTo` and not in
@@ -18,9 +20,16 @@ export function activeScale(spec: ServiceSpec): Scale | null {
   return replicas === 0 ? null : scale;
 }
 
+/** The autoscaling that is in effect now. */
+export function scaleOf(service: Intent): Scale | null {
+  return isStopped(service) ? null : activeScale(service.spec);
+}
+
 /** The replicas that a replicated service should have now. */
-export function replicasOf({ spec, scaledTo }: Pick<Service, "spec" | "scaledTo">): number {
-  const { replicas, main } = readService(spec);
+export function replicasOf(service: Intent & Pick<Service, "scaledTo">): number {
+  const { spec, scaledTo } = service;
+  const { mode, replicas, main } = readService(spec);
+  if (isStopped(service) && mode === "replicated") return 0;
   // A companion has the number of its main service.
   if (main !== null) return scaledTo ?? replicas;
   const scale = activeScale(spec);
@@ -31,15 +40,16 @@ export function replicasOf({ spec, scaledTo }: Pick<Service, "spec" | "scaledTo"
  * The field `scaledTo` after an update. A service that turns autoscaling on keeps its replicas, within
  * the range.
  */
-export function scaledAfter(service: Service, spec: ServiceSpec): Pick<Service, "scaledTo"> {
-  const scale = activeScale(spec);
+export function scaledAfter(service: Service, intent: Intent): Pick<Service, "scaledTo"> {
+  const { spec } = intent;
+  const scale = scaleOf(intent);
   const staysCompanion = readService(spec).main !== null && readService(service.spec).main !== null;
   // A companion's number follows its main service, so the update leaves it alone.
   if (staysCompanion) return {};
   // Without autoscaling, an earlier number is cleared.
   if (scale === null) return service.scaledTo ? { scaledTo: null } : {};
   // The replicas in the new spec count only in the update that turns autoscaling on.
-  const turnsOn = activeScale(service.spec) === null;
+  const turnsOn = scaleOf(service) === null;
   const given = turnsOn ? readService(spec).replicas : 0;
   return { scaledTo: withinRange(scale, Math.max(replicasOf(service), given)) };
 }
@@ -49,7 +59,7 @@ export function replicasWarnings(service: Service, spec: ServiceSpec): readonly 
   const { name, replicas } = readService(spec);
   const present = replicasOf(service);
   const asksForChange = replicas !== present && replicas !== readService(service.spec).replicas;
-  if (!asksForChange || activeScale(service.spec) === null || activeScale(spec) === null) return [];
+  if (!asksForChange || scaleOf(service) === null || activeScale(spec) === null) return [];
   return [followsLoadText(name)];
 }
 

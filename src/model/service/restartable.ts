@@ -1,7 +1,7 @@
 import type { NamedSpec } from "../api/service-spec.ts";
 import { readService } from "./read-service.ts";
 import { declaredRole, runsContinuously } from "./role.ts";
-import { isPlacedNowhere, isStopped } from "./stopping.ts";
+import { isPlacedNowhere, showsStop } from "./stopped-spec.ts";
 
 /** Which services `compose restart` and `up --force-recreate` change. */
 
@@ -13,7 +13,7 @@ export function withoutCompanions(specs: readonly NamedSpec[]): readonly NamedSp
 
 /** A rollback leaves a job without runs. Only the compose file knows how many it had. */
 export function isDisabledJob(spec: NamedSpec): boolean {
-  if (declaredRole(spec) !== "step" || isStopped(spec)) return false;
+  if (declaredRole(spec) !== "step" || showsStop(spec)) return false;
   const { mode, completions } = readService(spec);
   return mode === "replicated-job" ? completions === 0 : isPlacedNowhere(spec);
 }

@@ -1,9 +1,9 @@
-import type { ServiceSpec } from "../api/service-spec.ts";
 import type { ScheduledRun, ScheduleState, Service, TimeSpan } from "../state/rows.ts";
 import type { StateView } from "../state/view.ts";
 import type { Schedule } from "./options/schedule.ts";
 import { readService } from "./read-service.ts";
 import { type DueTimes, scheduleIn } from "./schedule.ts";
+import type { Intent } from "./stopped-spec.ts";
 import { isStopped } from "./stopping.ts";
 
 /**
@@ -25,10 +25,10 @@ function openFrom(nowMs: number): Pick<ScheduleState, "open"> {
 export function nextScheduleState(
   view: StateView,
   service: Service | null,
-  spec: ServiceSpec,
+  intent: Intent,
   nowMs: number,
 ): ScheduleState | null {
-  const schedule = scheduleIn(view, spec);
+  const schedule = scheduleIn(view, intent.spec);
   if (schedule === null) return null;
   const before = service?.schedule ?? null;
   if (service === null || before === null) {
@@ -40,7 +40,7 @@ export function nextScheduleState(
   // A changed schedule begins now, so that none of its earlier due times causes a run.
   const next = isSame ? before : { ...before, ...openFrom(nowMs) };
   // Stopping the service suspends its schedule, and starting it resumes the schedule.
-  return isStopped(spec) === isStopped(service.spec) ? next : suspend(next, isStopped(spec), nowMs);
+  return isStopped(intent) === isStopped(service) ? next : suspend(next, isStopped(intent), nowMs);
 }
 
 function runOfExistingTasks(view: StateView, service: Service): readonly ScheduledRun[] {

@@ -7,6 +7,7 @@ import type { StateView } from "../state/view.ts";
 import { type Dependency, dependenciesOf, type StartCondition } from "./options/start-order.ts";
 import { readService, type ServiceSettings } from "./read-service.ts";
 import { sameTasks } from "./spec-equality.ts";
+import type { Intent } from "./stopped-spec.ts";
 import { isStopped } from "./stopping.ts";
 
 /**
@@ -228,17 +229,17 @@ export function neverMeets(spec: ServiceSpec, condition: StartCondition): string
  */
 export function nextStartWait(
   service: Service | null,
-  spec: ServiceSpec,
+  { spec, isStopped: stops }: Intent,
   {
     nowMs,
     runsAsJob,
     isRestart = false,
   }: { readonly nowMs: number; readonly runsAsJob: boolean; readonly isRestart?: boolean },
 ): StartWait | null {
-  if (readService(spec).startsAfter.length === 0 || isStopped(spec)) return null;
+  if (readService(spec).startsAfter.length === 0 || stops) return null;
   const since = { sinceMs: nowMs, reason: "" };
   // A new or stopped service has no tasks that could keep running.
-  if (service === null || isStopped(service.spec)) return { ...since, runs: 0 };
+  if (service === null || isStopped(service)) return { ...since, runs: 0 };
   const before = service.startWait ?? null;
   // An update during a wait begins the wait again, and the same old version keeps running.
   if (before !== null) return { ...since, runs: before.runs };

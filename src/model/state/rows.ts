@@ -346,6 +346,8 @@ export interface SpecAuthor {
 
 export interface Service extends RowMeta {
   readonly spec: NamedSpec;
+  /** A stopped service runs no tasks, whatever its spec asks for. A stop or start raises `specVersion`. */
+  readonly isStopped?: boolean;
   /**
    * The number of the present spec. It increases with each change, starting at 1. Tasks and
    * `serviceSpecs` rows refer to it.
@@ -355,6 +357,8 @@ export interface Service extends RowMeta {
   readonly author?: SpecAuthor;
   readonly previousSpec: NamedSpec | null;
   readonly previousSpecVersion: number;
+  /** `isStopped` in the previous version. Read it with `previousIntent`. */
+  readonly wasStopped?: boolean;
   readonly updateStatus: UpdateStatus | null;
   /** The ports and virtual addresses from the allocator. */
   readonly endpoint: {

@@ -31,8 +31,8 @@ export function isInUse(view: StateView, volume: VolumeFields): boolean {
   if (!isHome(volume)) return false;
   const ownService = view.serviceByName(volume.serviceName);
   const isScaledDown = (service: Service): boolean => {
-    const { stateful, startedReplicas } = readService(service.spec);
-    if (stateful) return volume.slot > startedReplicas;
+    const { stateful, replicas } = readService(service.spec);
+    if (stateful) return volume.slot > replicas;
     const isOfSlot = (slot: number): boolean => isIn(namesOfSlot(service, slot), volume.name);
     if (volume.slot <= mostSlotsOf(service.spec) || !isOfSlot(volume.slot) || isOfSlot(1))
       return false;

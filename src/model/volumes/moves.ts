@@ -126,10 +126,11 @@ export function interruptedServices(
 /** The services that the move has interrupted, and that are going to run again, but do not yet. */
 export function servicesToResume(view: StateView, move: VolumeMove): readonly Service[] {
   if (move.phase === "copying") return [];
-  return interruptedServices(view, move).filter(({ id, spec, pendingDelete }) => {
+  return interruptedServices(view, move).filter(service => {
+    const { id, spec, pendingDelete } = service;
     if (pendingDelete || !runsContinuously(spec)) return false;
     // A stopped service runs again only if this move has stopped it.
-    if (isStopped(spec)) return move.stopped?.includes(spec.Name);
+    if (isStopped(service)) return move.stopped?.includes(spec.Name);
     const isBack =
       view.tasksOfService(id).some(task => isServing(view, task)) || isWhollyStopped(view, id);
     // A "step" does its work once, like a migration, so it is not expected back.

@@ -1,7 +1,8 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { activeScale, replicasOf } from "../../model/service/replicas.ts";
+import { replicasOf, scaleOf } from "../../model/service/replicas.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
+import { apiSpecOf } from "../../model/service/stopped-spec.ts";
 import type { Change, RowEvent } from "../../model/state/change.ts";
 import {
   EMPTY_PLAN,
@@ -106,9 +107,9 @@ function withModeOf(
   { id, spec, scaledTo: storedScaledTo = null, version: ifVersion }: Service,
   changes: readonly Change[],
 ): readonly Change[] {
-  const Mode = main?.spec.Mode;
+  const Mode = main && apiSpecOf(main).Mode;
   // The number of replicas that autoscaling has chosen. Null without autoscaling.
-  const scaledTo = main !== undefined && activeScale(main.spec) !== null ? replicasOf(main) : null;
+  const scaledTo = main !== undefined && scaleOf(main) !== null ? replicasOf(main) : null;
   const isServicePatch = (change: Change): boolean =>
     change.op === "patch" && change.table === "services";
   const earlier = changes.find(isServicePatch);

@@ -78,7 +78,7 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
  * swarmd starts or stops following the labels of swarm-cronjob, a third-party scheduler.
  */
 function syncScheduleState(view: StateView, service: Service, nowMs: number): Plan {
-  const schedule = nextScheduleState(view, service, service.spec, nowMs);
+  const schedule = nextScheduleState(view, service, service, nowMs);
   if (deepEqual(schedule, service.schedule ?? null)) return EMPTY_PLAN;
   return { ...EMPTY_PLAN, changes: [patchOf("services", service, { schedule })] };
 }

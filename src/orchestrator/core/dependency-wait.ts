@@ -169,9 +169,7 @@ function hasFailedToStart(view: StateView, service: Service, sinceMs: number): b
 
 /** Whether the service needs no task now. */
 function isIdle(service: Service): boolean {
-  return (
-    readService(service.spec).replicas === 0 || isScheduled(service) || isStopped(service.spec)
-  );
+  return readService(service.spec).replicas === 0 || isScheduled(service) || isStopped(service);
 }
 
 function meets(
@@ -270,7 +268,7 @@ function startsAgain(
 ): boolean {
   const { spec } = service;
   if (roleOf(view, service) !== "server") return false;
-  if (!isStopped(spec)) return readService(spec).replicas !== 0;
+  if (!isStopped(service)) return readService(spec).replicas !== 0;
   // `compose start` accepts the data of a failed restore before it starts the services.
   return stopped.includes(spec.Name) || acceptedBy !== undefined;
 }

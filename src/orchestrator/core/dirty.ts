@@ -1,7 +1,7 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
-import { readService } from "../../model/service/read-service.ts";
 import { precedesRestart } from "../../model/service/restarts.ts";
 import { samePlacement, sameTasks } from "../../model/service/spec-equality.ts";
+import { isStoppedOnNodes, nodeTestOf } from "../../model/service/stopping.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { nodeOf } from "./nodes.ts";
@@ -41,17 +41,17 @@ export class DirtyCheck {
     return this.#differences.getOrInsertComputed(`${task.specVersion} ${task.slot === 1}`, () => {
       const old = specOfTask(this.#view, task);
       if (old === undefined || precedesRestart(this.service, task.specVersion)) return "task";
-      return compareSpecs(old.spec, this.service.spec, task.slot);
+      return compareSpecs(old.spec, this.service, task.slot);
     });
   }
 
   #fits(task: Task): boolean {
     const node = nodeOf(this.#view, task.nodeId);
-    return node !== undefined && readService(this.service.spec).placement.meets(node);
+    return node !== undefined && nodeTestOf(this.service)(node);
   }
 }
 
-function compareSpecs(old: ServiceSpec, now: ServiceSpec, slot: number): Difference {
-  if (!sameTasks(old, now, slot)) return "task";
-  return samePlacement(old, now) ? "none" : "placement";
+function compareSpecs(old: ServiceSpec, now: Service, slot: number): Difference {
+  if (!sameTasks(old, now.spec, slot)) return "task";
+  return samePlacement(old, now.spec) && !isStoppedOnNodes(now) ? "none" : "placement";
 }

@@ -1,5 +1,5 @@
 import type { NodeTest } from "../../model/service/constraint.ts";
-import { readService } from "../../model/service/read-service.ts";
+import { nodeTestOf } from "../../model/service/stopping.ts";
 import { isUnder } from "../../model/state/conditions.ts";
 import type { Node } from "../../model/state/rows.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -39,7 +39,7 @@ interface NodesOfGlobal {
 }
 
 export function nodesOfGlobal(draft: ServiceDraft): NodesOfGlobal {
-  const fits = readService(draft.service.spec).placement.meets;
+  const fits = nodeTestOf(draft.service);
   const nodes = [...draft.view.table("nodes").all()];
   const usedFor = (...uses: readonly NodeUse[]): ReadonlySet<string> =>
     new Set(nodes.filter(node => uses.includes(useOf(draft.view, fits, node))).map(({ id }) => id));

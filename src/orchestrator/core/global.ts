@@ -1,4 +1,4 @@
-import { readService } from "../../model/service/read-service.ts";
+import { nodeTestOf } from "../../model/service/stopping.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import { type ServiceDraft, wantedOf } from "./draft.ts";
 import { type NodeUse, useOf } from "./global-nodes.ts";
@@ -10,7 +10,7 @@ import { planPromotions } from "./start-gate.ts";
 
 /** Keeps one task on every suitable node. Returns the slots that an update may change. */
 export function planGlobal(draft: ServiceDraft): ReadonlySet<string> {
-  const fits = readService(draft.service.spec).placement.meets;
+  const fits = nodeTestOf(draft.service);
   const nodes = draft.view.table("nodes");
   const updatable = new Set<string>();
   const hasHost = nodes.unordered().some(node => fits(node) && keepsTasks(node));

@@ -43,7 +43,7 @@ function withGrace(tasks: readonly Task[]): readonly string[] {
 
 /** Whether the task is due to stop. It may still wait for its turn in an update, or for its dependents. */
 function isDueToStop(view: StateView, service: Service, task: Task): boolean {
-  if (!isWanted(task.desiredState) || service.pendingDelete || isStopped(service.spec)) return true;
+  if (!isWanted(task.desiredState) || service.pendingDelete || isStopped(service)) return true;
   const { mode, replicas } = readService(service.spec);
   if (mode === "replicated" && task.slot > replicas) return true;
   return new DirtyCheck(view, service).isDirty(task);

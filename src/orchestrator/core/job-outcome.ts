@@ -1,6 +1,7 @@
 import { NO_IDS } from "../../base/ids.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { isPlacedNowhere } from "../../model/service/stopping.ts";
+import { isPlacedNowhere } from "../../model/service/stopped-spec.ts";
+import { completionsOf, isStoppedOnNodes } from "../../model/service/stopping.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { compareByAge } from "../../model/state/task-age.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
@@ -21,9 +22,9 @@ interface JobSize {
  * The first slot number, the concurrency and the completions of a job. A replicated service on a schedule
  * runs all its replicas at once.
  */
-export function jobSize({ spec }: Service): JobSize {
-  const { mode, schedule, concurrent, completions: total } = readService(spec);
-  if (mode !== "replicated") return { firstSlot: 0, concurrent, total };
+export function jobSize(service: Service): JobSize {
+  const { mode, schedule, concurrent } = readService(service.spec);
+  if (mode !== "replicated") return { firstSlot: 0, concurrent, total: completionsOf(service) };
   const replicas = schedule?.replicas ?? 1;
   return { firstSlot: 1, concurrent: replicas, total: replicas };
 }
@@ -62,8 +63,8 @@ export function outcomeOfJob(view: StateView, service: Service, nowMs: number): 
   const draft = new ServiceDraft(view, service, { nowMs, ids: NO_IDS });
   const states = draft.slots().map(slot => stateOf(draft, slot));
   if (states.includes("live")) return "running";
-  // The job has a constraint that no node meets, which is how swarmd stops it. So it has nothing to do.
-  if (isPlacedNowhere(service.spec)) return "complete";
+  // A global job that is stopped, or that an undo has switched off, has nothing to do.
+  if (isStoppedOnNodes(service) || isPlacedNowhere(service.spec)) return "complete";
   const hasAllSlots =
     draft.kind === "number"
       ? states.filter(state => state !== "free").length >= jobSize(service).total

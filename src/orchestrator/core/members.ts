@@ -1,4 +1,4 @@
-import { readService } from "../../model/service/read-service.ts";
+import { replicasOf } from "../../model/service/replicas.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isServing } from "../../model/state/serving.ts";
 import { compareTaskStates } from "../../model/state/task-state.ts";
@@ -20,7 +20,7 @@ import { homeOf } from "./slot-home.ts";
  * another, starting with the highest. Returns the slots that stay, because only they are updated.
  */
 export function planMembers(draft: ServiceDraft): ReadonlySet<string> {
-  const replicas = readService(draft.service.spec).replicas;
+  const replicas = replicasOf(draft.service);
   let created = 0;
   for (let slot = 1; slot <= replicas && created < MAX_NEW_TASKS_PER_PLAN; slot += 1) {
     const key = String(slot);
@@ -39,7 +39,7 @@ export function planMembers(draft: ServiceDraft): ReadonlySet<string> {
 }
 
 function extraTasks({ view, service }: ServiceDraft): readonly Task[] {
-  const { replicas } = readService(service.spec);
+  const replicas = replicasOf(service);
   return view.tasksOfService(service.id).filter(({ slot }) => slot > replicas);
 }
 

@@ -66,7 +66,7 @@ function waitingFor(view: StateView, service: Service): readonly Service[] {
       );
   const leaving = allDependencies(view, service)
     .map(dependency => dependency.service)
-    .filter(dependency => isStopped(dependency.spec) || isOnDrainedNode(dependency));
+    .filter(dependency => isStopped(dependency) || isOnDrainedNode(dependency));
   const stopping = view
     .table("moves")
     .unordered()

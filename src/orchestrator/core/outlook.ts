@@ -2,6 +2,7 @@ import { NO_IDS } from "../../base/ids.ts";
 import { lifetimeOf } from "../../model/service/lifetime.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isScheduled } from "../../model/service/schedule-state.ts";
+import { nodeTestOf } from "../../model/service/stopping.ts";
 import type { Service, Task, UpdateStatus } from "../../model/state/rows.ts";
 import { isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { overdueUpdateText, pausedText, withLaterFailure } from "../../model/state/update-text.ts";
@@ -88,10 +89,7 @@ export function needsTask(draft: ServiceDraft, { key, nodeId }: Slot): boolean {
   if (draft.kind === "number") return true;
   if (draft.kind === "node") {
     const node = draft.view.table("nodes").get(nodeId);
-    return (
-      node !== undefined &&
-      runsGlobal(draft.view, readService(draft.service.spec).placement.meets, node)
-    );
+    return node !== undefined && runsGlobal(draft.view, nodeTestOf(draft.service), node);
   }
   const main = draft.view.table("tasks").get(key);
   return main !== undefined && isWanted(main.desiredState) && !isTerminal(main.status.state);

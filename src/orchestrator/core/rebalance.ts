@@ -1,6 +1,7 @@
 import { bondsOf } from "../../model/service/affinity.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { mayOverlap, reasonToStay } from "../../model/service/relocation.ts";
+import { apiSpecOf } from "../../model/service/stopped-spec.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { occupiesNode } from "../../model/state/serving.ts";
 import { isWanted } from "../../model/state/task-state.ts";
@@ -31,7 +32,8 @@ export function reasonToSkip(view: StateView, service: Service): string | null {
   if (strategy !== "spread") return `its strategy is ${strategy}`;
   if (new PairDemands().of(view, spec).generic.size > 0) return "it reserves generic resources";
   if (isPinned(view, service)) return "no other node meets its constraints";
-  if (!mayOverlap(spec)) return "its only task would stop first (--update-order start-first)";
+  if (!mayOverlap(apiSpecOf(service)))
+    return "its only task would stop first (--update-order start-first)";
   if (hasOpenUpdate(service) || service.startWait) return "its update has not ended";
   const wanted = wantedTasks(view, service);
   if (wanted.some(({ relocation }) => relocation)) return "its tasks are moving already";

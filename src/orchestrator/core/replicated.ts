@@ -31,8 +31,8 @@ export function planReplicas(draft: ServiceDraft): void {
 }
 
 /** Whether `compose stop` has stopped the service. Its ended tasks stay, because they have the containers. */
-export function hasStoppedContainers({ service: { spec } }: ServiceDraft): boolean {
-  return isStopped(spec) && readService(spec).keepsContainer;
+export function hasStoppedContainers({ service }: ServiceDraft): boolean {
+  return isStopped(service) && readService(service.spec).keepsContainer;
 }
 
 /**

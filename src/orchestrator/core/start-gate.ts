@@ -2,6 +2,7 @@ import { replicaName } from "../../model/answers/slot-views.ts";
 import { containerHolder } from "../../model/service/kept-containers.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { mayOverlap } from "../../model/service/relocation.ts";
+import { nodeTestOf } from "../../model/service/stopping.ts";
 import type { Service, Task } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
 import type { StateView } from "../../model/state/view.ts";
@@ -93,7 +94,7 @@ function whyNotStart(draft: ServiceDraft, task: Task): Wait | null {
 /** The tasks of other services are replaced if their node is lost, and may start on one that is paused. */
 function nodeOfGlobal({ draft, view, service, key }: Start): Wait | null {
   const node = draft.kind === "node" ? nodeOf(view, key) : undefined;
-  const { meets } = readService(service.spec).placement;
+  const meets = nodeTestOf(service);
   return node === undefined || runsGlobal(view, meets, node) ? null : waitOf("node", {});
 }
 

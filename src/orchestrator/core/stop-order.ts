@@ -62,10 +62,10 @@ export function outlastsDrain(view: StateView, service: Service, task: Task): bo
 
 /** Whether a service keeps running after `compose stop`, because its stopped dependents are still ending. */
 export function outlastsStop(view: StateView, service: Service): boolean {
-  if (!isStopped(service.spec) || !runsContinuously(service.spec)) return false;
+  if (!isStopped(service) || !runsContinuously(service.spec)) return false;
   return allDependents(view, service).some(
     other =>
-      isStopped(other.spec) && runsContinuously(other.spec) && runningTasks(view, other).length > 0,
+      isStopped(other) && runsContinuously(other.spec) && runningTasks(view, other).length > 0,
   );
 }
 

@@ -8,6 +8,7 @@ import { imagesOf } from "../../model/service/images.ts";
 import { sameContainers } from "../../model/service/kept-containers.ts";
 import { isProven } from "../../model/service/proven.ts";
 import { readService, type UpdatePolicy } from "../../model/service/read-service.ts";
+import { replicasOf } from "../../model/service/replicas.ts";
 import { sameAddresses } from "../../model/service/spec-equality.ts";
 import type { Service, Task, UpdateState } from "../../model/state/rows.ts";
 import { firstVersionOfUpdate, type UpdateStatus } from "../../model/state/rows.ts";
@@ -334,6 +335,8 @@ function rollBack(draft: ServiceDraft, reason: string): void {
   draft.setSpec(refillingFiles(draft.view, draft.service, restored), {
     previousSpec: null,
     previousSpecVersion: 0,
+    isStopped: draft.service.wasStopped === true,
+    wasStopped: false,
     // A restart that has failed leaves the other replicas alone.
     ...(draft.service.restartedInVersion ? { restartedInVersion: 0 } : {}),
     allocated: draft.service.allocated && sameAddresses(spec, previousSpec),
@@ -410,7 +413,7 @@ function advance(
  * replicas are ready, so it would otherwise wait forever.
  */
 function pauseForEmptySlot(draft: ServiceDraft): void {
-  const { replicas } = readService(draft.service.spec);
+  const replicas = replicasOf(draft.service);
   const empty = draft.slots().find(slot => slot.slot <= replicas && isExhausted(draft, slot));
   const last = empty?.tasks.at(-1);
   if (last === undefined) return;

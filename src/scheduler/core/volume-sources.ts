@@ -2,6 +2,7 @@ import type { Mount, NamedSpec } from "../../model/api/service-spec.ts";
 import { PATH_LABEL } from "../../model/project-files/file-traits.ts";
 import { filesOf } from "../../model/service/options/project-files.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { replicasOf } from "../../model/service/replicas.ts";
 import { allDependencies } from "../../model/service/start-order.ts";
 import type { Service, VolumeSource } from "../../model/state/rows.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
@@ -40,9 +41,9 @@ export function volumeSources(
   return sources.every(isOwn) ? [] : sources;
 }
 
-function hasContainers({ spec }: Service): boolean {
-  const { oneOff, mode, replicas } = readService(spec);
-  return oneOff === null && (mode !== "replicated" || replicas > 0);
+function hasContainers(service: Service): boolean {
+  const { oneOff, mode } = readService(service.spec);
+  return oneOff === null && (mode !== "replicated" || replicasOf(service) > 0);
 }
 
 function sourcesIn(spec: NamedSpec, volume: string): readonly VolumeSource[] {

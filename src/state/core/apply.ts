@@ -1,3 +1,4 @@
+import { asStored } from "../../model/service/stored-stops.ts";
 import type {
   Change,
   Commit,
@@ -162,7 +163,7 @@ function applyChange(draft: Draft, change: Change): Refusal | null {
   // Without `ifVersion`, a change of a row that is gone is skipped.
   if (row === undefined) return null;
   if (change.op === "update") return draft.write(table, change.row, row);
-  if (change.op === "patch") return draft.write(table, row, row, change.fields);
+  if (change.op === "patch") return draft.write(table, asStored(row), row, change.fields);
   draft.remove(table, id);
   return null;
 }

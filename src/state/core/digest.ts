@@ -1,3 +1,4 @@
+import { asStored } from "../../model/service/stored-stops.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 import { TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
 import { canonicalJson } from "./canonical.ts";
@@ -51,7 +52,7 @@ export class Digester {
     return this.#rowHashes.getOrInsertComputed(row, () => {
       const hash = new Hash64();
       hash.add(table);
-      hash.add(canonicalJson(row));
+      hash.add(canonicalJson(asStored(row)));
       return hash.hex();
     });
   }

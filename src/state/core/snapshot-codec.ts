@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { asStored } from "../../model/service/stored-stops.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";
 import { type Cluster, TABLE_NAMES, type TableName } from "../../model/state/rows.ts";
 import { deepFreeze } from "./freeze.ts";
@@ -54,7 +55,7 @@ function* lines(image: StateImage): Generator<string | null> {
   for (const [table, list] of image.tables) {
     for (const row of yield* sortInSlices(list)) {
       rows += 1;
-      yield JSON.stringify([table, row]);
+      yield JSON.stringify([table, asStored(row)]);
     }
   }
   yield JSON.stringify({ rows });

@@ -5,6 +5,7 @@ import { labelledHosts } from "../../model/service/host-routes.ts";
 import { hasMounts } from "../../model/service/local-volumes.ts";
 import { mainNameOf } from "../../model/service/options/companion.ts";
 import { awaitedNames } from "../../model/service/start-order.ts";
+import { withStopFields } from "../../model/service/stored-stops.ts";
 import type { Backup, Bucket as BucketRow } from "../../model/state/bucket-rows.ts";
 import type { Receiver } from "../../model/state/receiver-rows.ts";
 import type { Release } from "../../model/state/release-rows.ts";
@@ -146,6 +147,11 @@ export class Table<Row extends RowMeta> implements TableView<Row> {
   readonly #ids = newSortedTexts();
   readonly #indexes: RowIndex<Row>[] = [];
 
+  /** Converts a stored row for its readers. `asStored` must reverse that. */
+  protected read(stored: Row): Row {
+    return stored;
+  }
+
   get size(): number {
     return this.#rows.size;
   }
@@ -186,17 +192,19 @@ export class Table<Row extends RowMeta> implements TableView<Row> {
   }
 
   /** Whether the row has all fields that the indexes read. A row that lacks one must not be stored. */
-  admits(row: Row): boolean {
+  admits(stored: Row): boolean {
     try {
+      const row = this.read(stored);
       return this.#indexes.every(index => index.admits(row));
     } catch {
       return false;
     }
   }
 
-  /** Stores a row, or deletes it if `after` is undefined. */
-  put(id: string, after: Row | undefined): void {
+  /** Stores a row, or deletes it if `stored` is undefined. */
+  put(id: string, stored: Row | undefined): void {
     const before = this.#rows.get(id);
+    const after = stored && this.read(stored);
     if (after !== undefined) {
       this.#rows.set(id, after);
       if (before === undefined) this.#ids.add(id);
@@ -208,6 +216,12 @@ export class Table<Row extends RowMeta> implements TableView<Row> {
   }
 }
 
+class ServiceTable extends Table<Service> {
+  protected override read(stored: Service): Service {
+    return withStopFields(stored);
+  }
+}
+
 type TableSet = { readonly [T in TableName]: Table<Tables[T]> };
 
 function newTables(): TableSet {
@@ -215,7 +229,7 @@ function newTables(): TableSet {
     cluster: new Table<Cluster>(),
     nodes: new Table<Node>(),
     members: new Table<Member>(),
-    services: new Table<Service>(),
+    services: new ServiceTable(),
     serviceSpecs: new Table<ServiceSpecVersion>(),
     tasks: new Table<Task>(),
     secrets: new Table<Secret>(),

@@ -173,7 +173,7 @@ class PlannerScript {
     this.#words.set(name, words);
     const allocated = !words.has("unallocated");
     const spec = specOf(name, words);
-    const schedule = nextScheduleState(this.store.view, null, spec, this.#clock.nowMs());
+    const schedule = nextScheduleState(this.store.view, null, { spec }, this.#clock.nowMs());
     const startWait = this.#startWait(null, spec);
     const more = { ...(schedule === null ? {} : { schedule }), startWait };
     return this.#put(...createService(aService({ id: name, spec, allocated, ...more })));
@@ -181,7 +181,7 @@ class PlannerScript {
 
   #startWait(service: Service | null, spec: Service["spec"]): StartWait | null {
     const runsAsJob = readService(spec).isJob;
-    return nextStartWait(service, spec, { nowMs: this.#clock.nowMs(), runsAsJob });
+    return nextStartWait(service, { spec }, { nowMs: this.#clock.nowMs(), runsAsJob });
   }
 
   /** Updates a service like the control service. The new spec replaces an open update. */
@@ -228,9 +228,9 @@ class PlannerScript {
     updateStatus: Service["updateStatus"],
   ): string[] {
     const old = this.#serviceRow(serviceId);
-    const schedule = nextScheduleState(this.store.view, old, spec, this.#clock.nowMs());
+    const schedule = nextScheduleState(this.store.view, old, { spec }, this.#clock.nowMs());
     const specVersion = old.specVersion + 1;
-    const kept = updateStatus === null ? statusAfter(old, spec) : null;
+    const kept = updateStatus === null ? statusAfter(old, { spec }) : null;
     const id = specRowId(serviceId, specVersion);
     return this.#put(
       { op: "create", table: "serviceSpecs", row: { id, serviceId, specVersion, spec } },

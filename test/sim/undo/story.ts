@@ -4,14 +4,16 @@ import { waitForRelease } from "../../../cli/releases/release-wait.ts";
 import { SeededRng } from "../../../src/base/rng.ts";
 import { MS_PER_DAY, MS_PER_HOUR } from "../../../src/base/units.ts";
 import { servicesOfStack } from "../../../src/control/core/lookup.ts";
-import { updateServiceChanges } from "../../../src/control/core/services/service-rows.ts";
+import {
+  type ServiceUpdate,
+  updateServiceChanges,
+} from "../../../src/control/core/services/service-rows.ts";
 import { restoreProblems } from "../../../src/features/releases/core/problems.ts";
 import type { NamedSpec, ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { withReplicas } from "../../../src/model/service/edit-spec.ts";
 import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { currentRun } from "../../../src/model/service/schedule-state.ts";
-import { started, stopped } from "../../../src/model/service/stopping.ts";
 import { BUCKET_ID } from "../../../src/model/state/bucket-rows.ts";
 import { releasesOf } from "../../../src/model/state/releases.ts";
 import type { ServiceForm } from "../../support/project-cluster.ts";
@@ -92,7 +94,8 @@ export class UndoStory {
       await this.#world.tick(5);
       await this.#up(this.#newest);
     },
-    scale: () => this.#edit(["shop_web"], spec => withReplicas(spec, this.#chance.int(1, 3))),
+    scale: () =>
+      this.#edit(["shop_web"], spec => ({ spec: withReplicas(spec, this.#chance.int(1, 3)) })),
     "failing cron run": async () => {
       const report = this.#world.store.view.serviceByName("shop_report");
       if (report && currentRun(report) === null)
@@ -234,7 +237,7 @@ export class UndoStory {
     const names = servicesOfStack(world.store.view, "shop")
       .filter(({ spec }) => !readService(spec).isJob)
       .map(({ spec }) => spec.Name);
-    await this.#edit(names, stopped);
+    await this.#edit(names, () => ({ isStopped: true }));
     let line = `${SHOP} restore`;
     if (this.#chance.is(0.5)) {
       world.isStuck = true;
@@ -254,7 +257,7 @@ export class UndoStory {
       "advice works",
       "the stopped project is not restored as a whole",
     );
-    await this.#edit(names, started);
+    await this.#edit(names, () => ({ isStopped: false }));
   }
 
   async #checkRetention(): Promise<void> {
@@ -270,10 +273,13 @@ export class UndoStory {
     }
   }
 
-  async #edit(names: readonly string[], edit: (spec: NamedSpec) => NamedSpec): Promise<void> {
+  async #edit(
+    names: readonly string[],
+    edit: (spec: NamedSpec) => Partial<ServiceUpdate>,
+  ): Promise<void> {
     const { store, clock } = this.#world;
     for (const one of names.flatMap(name => store.view.serviceByName(name) ?? [])) {
-      const update = { spec: edit(one.spec), updateStatus: null };
+      const update = { spec: one.spec, updateStatus: null, ...edit(one.spec) };
       store.put(...updateServiceChanges(one, update, { view: store.view, nowMs: clock.nowMs() }));
     }
     await this.#world.tick(15);

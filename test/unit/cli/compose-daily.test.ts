@@ -8,7 +8,7 @@ import { addCommands, newContext, newProgram } from "../../../cli/program.ts";
 import { NO_RUNS } from "../../../src/features/releases/core/steps.ts";
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { anonymousVolume } from "../../../src/model/service/anonymous-volumes.ts";
-import { stopped } from "../../../src/model/service/stopping.ts";
+import { stopped } from "../../../src/model/service/stopped-spec.ts";
 import { aReport, EMPTY_SHOP, NO_DOWN, NO_STACK, reporting } from "../../support/cli-answers.ts";
 import { operating } from "../../support/cli-operations.ts";
 import { fakeDaemon, inTurn, runProgram } from "../../support/cli-rig.ts";

@@ -9,7 +9,7 @@ import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import { anonymousVolume } from "../../../src/model/service/anonymous-volumes.ts";
 import { databaseDirectories } from "../../../src/model/service/database-servers.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
-import { isStopped, stopped } from "../../../src/model/service/stopping.ts";
+import { showsStop, stopped } from "../../../src/model/service/stopped-spec.ts";
 import {
   aReport,
   EMPTY_SHOP,
@@ -173,7 +173,7 @@ t.test("create stops only the services that get new containers", async t => {
   const { sent, error } = await compose(t, "create", {
     answers: { [DEPLOY]: { ...NO_CHANGES, steps } },
   });
-  const idle = sent.map(({ Services = [] }) => Services.filter(isStopped).map(({ Name }) => Name));
+  const idle = sent.map(({ Services = [] }) => Services.filter(showsStop).map(({ Name }) => Name));
   t.strictSame([idle, error], [[["shop_seed", "shop_web"]], null]);
 });
 

@@ -1,6 +1,6 @@
 import t from "tap";
 import { mayTake } from "../../../src/images/core/rights.ts";
-import { started, stopped } from "../../../src/model/service/stopping.ts";
+import { started, stopped } from "../../../src/model/service/stopped-spec.ts";
 import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster } from "../../support/project-cluster.ts";
 

@@ -43,7 +43,7 @@ class Switch extends DataCluster {
       tasks: tasks.map((task, i) => ({ id: `${spec.Name}${i}`, ...task })),
     };
     const moment = { view: this.store.view, nowMs: this.clock.nowMs() };
-    this.store.put(...createWithPast(`s-${spec.Name}`, spec, past, moment));
+    this.store.put(...createWithPast(`s-${spec.Name}`, { spec }, past, moment));
     return this.rest();
   }
 

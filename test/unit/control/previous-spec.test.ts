@@ -40,7 +40,7 @@ function kept({ previous = spec(1), present, state, task, next }: Case): NamedSp
   const service = store.view.table("services").get("s");
   if (service === undefined) throw new Error("the service is missing");
   const moment = { view: store.view, nowMs: NOW_MS };
-  return previousSpecAfter(service, next, moment).previousSpec;
+  return previousSpecAfter(service, { spec: next }, moment).previousSpec;
 }
 
 t.test("an update of a version that works keeps that version, as in swarm mode", async t => {

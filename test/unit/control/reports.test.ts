@@ -4,7 +4,7 @@ import type { ServiceReport } from "../../../src/model/answers/service-report.ts
 import type { NamedSpec } from "../../../src/model/api/service-spec.ts";
 import { withReplicas } from "../../../src/model/service/edit-spec.ts";
 import { asOneOff } from "../../../src/model/service/one-off.ts";
-import { stopped } from "../../../src/model/service/stopping.ts";
+import { stopped } from "../../../src/model/service/stopped-spec.ts";
 import type { Node } from "../../../src/model/state/rows.ts";
 import { forgetRuns } from "../../../src/model/volumes/homes.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
@@ -67,7 +67,9 @@ t.test("a global service that is stopped, or never had a host, is no problem", a
   t.match(await early.report(), { condition: "working", warning: /shop_web runs nowhere/ });
   t.strictSame(early.taskProblems(), ["note: shop_web has no host yet"]);
 
-  const halted = (await new Shop().deployGlobal("n1")).edit(stopped);
+  const halted = await new Shop().deployGlobal("n1");
+  await halted.update("web", stopped);
+  halted.pass();
   t.match(await halted.report(), { condition: "working" });
   t.strictSame(halted.taskProblems(), []);
 });

@@ -11,7 +11,7 @@ import {
 import { PULLED_LABEL } from "../../../src/model/service/options/compose.ts";
 import { RUN_LABEL } from "../../../src/model/service/options/one-off.ts";
 import { sameService } from "../../../src/model/service/spec-equality.ts";
-import { isStopped, started, stopped } from "../../../src/model/service/stopping.ts";
+import { apiSpecOf, showsStop, started, stopped } from "../../../src/model/service/stopped-spec.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
 
 const shop = (version: string) => ({
@@ -36,19 +36,20 @@ function serviceOf(cluster: ProjectCluster, name: string) {
 }
 
 async function edit(cluster: ProjectCluster, name: string, change: (spec: NamedSpec) => NamedSpec) {
-  const { id: ref, version, spec } = serviceOf(cluster, name);
+  const service = serviceOf(cluster, name);
+  const { id: ref, version } = service;
   const rest = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
-  await cluster.call("service.update", { ref, version, spec: change(spec), ...rest });
+  await cluster.call("service.update", { ref, version, spec: change(apiSpecOf(service)), ...rest });
 }
 
 t.test("a service starts as it was before it stopped", async t => {
   const three = withReplicas(projectSpec("web"), 3);
   for (const spec of [three, { ...three, Mode: { Global: {} } }]) {
-    t.ok(isStopped(stopped(spec)));
+    t.ok(showsStop(stopped(spec)));
     t.ok(sameService(started(stopped(stopped(spec))), spec));
   }
   const scaled = withReplicas(stopped(three), 2);
-  t.notOk(isStopped(scaled), "unless somebody has scaled it");
+  t.notOk(showsStop(scaled), "unless somebody has scaled it");
   t.ok(sameService(started(scaled), withReplicas(three, 2)));
 });
 

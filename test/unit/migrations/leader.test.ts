@@ -17,7 +17,7 @@ import { ReplicatedStore } from "../../../src/state/store.ts";
 import { MemoryStore } from "../../support/memory-store.ts";
 import { NO_CATALOG, NO_CLUSTER_BACKUP } from "../../support/no-bucket.ts";
 import { NO_ENGINE } from "../../support/no-engine.ts";
-import { createRow, oldRows, oldTask } from "../../support/old-rows.ts";
+import { createRow, oldRows, oldTask, upgradedRows } from "../../support/old-rows.ts";
 import { peerOf, RaftGroup } from "../../support/raft-group.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { elapse } from "../../support/virtual-run.ts";
@@ -50,7 +50,7 @@ t.test("leaders that are killed while they migrate lose nothing", async t => {
   const many = Array.from({ length: 450 }, (_, i) =>
     oldTask(`t${i}`, "failed", "the Docker Engine has stopped"),
   );
-  const rows = [...oldRows(), ...many];
+  const rows = [...upgradedRows(), ...many];
   const undisturbed = storeWith(rows);
   await migrateState({ store: undisturbed, logger }, never);
   const stepsAtKills = new Set<number>();
@@ -108,7 +108,7 @@ t.test("leaders that are killed while they migrate lose nothing", async t => {
 });
 
 t.test("a step keeps a change that another writer has made meanwhile", async t => {
-  const store = storeWith(oldRows());
+  const store = storeWith(upgradedRows());
   const status = store.view.table("tasks").get("unhealthy")?.status;
   const running = migrateState({ store, logger }, never);
   if (status) store.put({ op: "taskStatus", id: "unhealthy", status: { ...status, err: "" } });
@@ -175,7 +175,7 @@ async function lastBeforePlanning(store: MemoryStore): Promise<number | null> {
 }
 
 t.test("a leader migrates before it plans, and plans even if that fails", async t => {
-  const store = storeWith(oldRows());
+  const store = storeWith(upgradedRows());
   store.failWith = new SwarmError("invalid_argument", "the change is too large");
   t.equal(await lastBeforePlanning(store), 0);
   store.failWith = null;

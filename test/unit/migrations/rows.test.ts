@@ -5,7 +5,10 @@ import t from "tap";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { migrateState } from "../../../src/migrations/migrate-state.ts";
 import { ROW_STEPS } from "../../../src/migrations/rows/steps.ts";
+import { asStored } from "../../../src/model/service/stored-stops.ts";
+import { patchOf } from "../../../src/model/state/change.ts";
 import { TABLE_NAMES, type TableName, type Tables } from "../../../src/model/state/rows.ts";
+import { OWN_VERSION } from "../../../src/model/state/versions.ts";
 import { loadBackup } from "../../../src/recovery/backup.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { fixtureOf } from "../../stored/fixture.ts";
@@ -15,13 +18,13 @@ import {
   containerSources,
   createRow,
   FAILOVER,
-  oldRows,
+  upgradedRows,
 } from "../../support/old-rows.ts";
 import { RELEASES } from "../../support/releases.ts";
 
 function oldState(): MemoryStore {
   const store = new MemoryStore();
-  store.put(...oldRows());
+  store.put(...upgradedRows());
   return store;
 }
 
@@ -54,7 +57,9 @@ t.test("the same holds for the state that each release has recorded", async t =>
     const { view } = await loadBackup(Readable.from([backup]), "", deps);
     const store = new MemoryStore();
     for (const table of TABLE_NAMES)
-      for (const row of view.table(table).all()) store.put(createRow(table, row));
+      for (const row of view.table(table).all()) store.putAsStored(createRow(table, asStored(row)));
+    for (const cluster of store.view.table("cluster").all())
+      store.put(patchOf("cluster", cluster, { clusterVersion: OWN_VERSION }));
     const sources = containerSources(store.view);
     t.ok(store.view.table("serviceSpecs").size > 0, `${name} has services`);
     for (const { what, changes } of ROW_STEPS) {

@@ -33,7 +33,7 @@ class Scheduled {
         "swarmd.cron.overlap": "replace",
       },
     };
-    const schedule = nextScheduleState(this.store.view, null, spec, startMs);
+    const schedule = nextScheduleState(this.store.view, null, { spec }, startMs);
     this.store.put(...createService(aService({ id: "job", spec, schedule })));
   }
 

@@ -1,6 +1,6 @@
 import t from "tap";
 import { sameService } from "../../../src/model/service/spec-equality.ts";
-import { stopped } from "../../../src/model/service/stopping.ts";
+import { stopped } from "../../../src/model/service/stopped-spec.ts";
 import type { Task } from "../../../src/model/state/rows.ts";
 import { exactly } from "../../support/exactly.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";

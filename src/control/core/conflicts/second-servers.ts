@@ -7,6 +7,7 @@ import {
 } from "../../../model/service/database-servers.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { activeScale } from "../../../model/service/replicas.ts";
+import { nodeTestOf } from "../../../model/service/stopping.ts";
 import type { Node, Service } from "../../../model/state/rows.ts";
 import { stackOf, unscoped } from "../../../model/state/stack-names.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
@@ -132,7 +133,7 @@ export function secondServers(
       // Without `isCertain`, only the mount's target suggests a server: it may be a backup tool.
       const areServers = (own.isCertain && theirs.isCertain) || areCopies(spec, other.spec);
       if (!areServers || !mayRunBeside(view, spec, other)) return false;
-      const suitsOther = readService(other.spec).placement.meets;
+      const suitsOther = nodeTestOf(other);
       return isOneDirectory(view, spec, own) || nodesFor(view, spec).some(suitsOther);
     };
     const others = all.filter(

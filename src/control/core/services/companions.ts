@@ -5,6 +5,7 @@ import { withNetworks } from "../../../model/service/edit-spec.ts";
 import { WITH_LABEL } from "../../../model/service/options/companion.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { runsContinuously } from "../../../model/service/role.ts";
+import { apiSpecOf } from "../../../model/service/stopped-spec.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -29,7 +30,7 @@ export function withMainService(view: StateView, spec: NamedSpec, given: unknown
   checkMain(spec, main);
   const own = new Set(readService(main.spec).networks.map(({ Target }) => Target));
   const others = networks.filter(({ Target }) => !own.has(Target));
-  const Mode = modeOfCompanion(spec, main, fieldsOf(fieldsOf(given)["Mode"]));
+  const Mode = modeOfCompanion(spec, apiSpecOf(main), fieldsOf(fieldsOf(given)["Mode"]));
   return { ...withNetworks(spec, others), Mode };
 }
 
@@ -50,7 +51,7 @@ function checkMain({ Name: name }: ServiceSpec, { spec: main }: Service): void {
 /** The main service's mode. Refuses a request for another number of tasks. Jobs are refused later. */
 function modeOfCompanion(
   spec: ServiceSpec,
-  { spec: main }: Service,
+  main: ServiceSpec,
   given: Readonly<Record<string, unknown>>,
 ): ServiceMode {
   if (readService(spec).isJob) return spec.Mode ?? {};

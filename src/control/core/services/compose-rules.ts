@@ -7,7 +7,8 @@ import { mostSlotsOf } from "../../../model/service/replicas.ts";
 import { roleOf, runsContinuously } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { preStartHooks } from "../../../model/service/start-order.ts";
-import { started, stopped } from "../../../model/service/stopping.ts";
+import type { Intent } from "../../../model/service/stopped-spec.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
@@ -29,21 +30,26 @@ export function forManyReplicas(view: StateView, spec: NamedSpec): NamedSpec {
 }
 
 /**
- * The spec to store if a client changes `present` to `next`. A scale to 0 stops a compose service, so that
+ * What to store if a client changes `present` to `asked`. A scale to 0 stops a compose service, so that
  * it keeps its containers. More replicas get their own anonymous volumes.
  */
-export function underComposeRules(view: StateView, present: NamedSpec, next: NamedSpec): NamedSpec {
+export function underComposeRules(
+  view: StateView,
+  present: NamedSpec,
+  asked: Intent<NamedSpec>,
+): Intent<NamedSpec> {
+  const { spec: next } = asked;
   const { isCompose, mode, main, replicas } = readService(next);
-  if (!isCompose || mode !== "replicated" || main !== null || !runsContinuously(next)) return next;
-  if (replicas === 0) {
-    const { startedReplicas } = readService(present);
-    return startedReplicas === 0 ? next : stopped(withReplicas(started(next), startedReplicas));
+  if (!isCompose || mode !== "replicated" || main !== null || !runsContinuously(next)) return asked;
+  if (replicas === 0 || isStopped(asked)) {
+    const { replicas: kept } = readService(present);
+    return kept === 0 ? asked : { spec: withReplicas(next, kept), isStopped: true };
   }
   const [before, after] = [mostSlotsOf(present), mostSlotsOf(next)];
   if (after > before) refuseSharingCompanions(view, next);
   // Replicas that share a volume already have their data in it, so an update of the image leaves it to them.
   const keepsSharing = after <= before && forManyReplicas(view, present) !== present;
-  return started(after === 1 || keepsSharing ? next : forManyReplicas(view, next));
+  return after === 1 || keepsSharing ? asked : { ...asked, spec: forManyReplicas(view, next) };
 }
 
 function refuseSharingCompanions(view: StateView, main: NamedSpec): void {

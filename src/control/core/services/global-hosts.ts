@@ -1,6 +1,7 @@
 import { listed } from "../../../base/text.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { isPlacedNowhere } from "../../../model/service/stopping.ts";
+import { isPlacedNowhere } from "../../../model/service/stopped-spec.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import { hostnameOf, type Node, type Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { slotKindOf } from "../../../orchestrator/core/draft.ts";
@@ -19,7 +20,8 @@ export interface HostShortage {
 /** Null if the service has a host, or needs none. */
 export function hostShortageOf(view: StateView, service: Service): HostShortage | null {
   const { id, spec, hadHost } = service;
-  if (slotKindOf(service) !== "node" || isJob(service) || isPlacedNowhere(spec)) return null;
+  const needsNone = isJob(service) || isStopped(service) || isPlacedNowhere(spec);
+  if (slotKindOf(service) !== "node" || needsNone) return null;
   const suitable = [...view.table("nodes").all()].filter(readService(spec).placement.meets);
   if (suitable.some(keepsTasks)) return null;
   return {

@@ -1,7 +1,9 @@
 import type { ServiceSpec } from "../../../model/api/service-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
-import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
+import { sameTasks } from "../../../model/service/spec-equality.ts";
+import type { Intent } from "../../../model/service/stopped-spec.ts";
+import { sameIntent } from "../../../model/service/stopping.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -11,7 +13,7 @@ import { outcomeOfJob } from "../../../orchestrator/core/job-outcome.ts";
 import { updatePolicyOf } from "../../../orchestrator/core/policy.ts";
 import { isPausedBySuccess } from "./single-runs.ts";
 
-type PreviousSpec = Pick<Service, "previousSpec" | "previousSpecVersion">;
+type PreviousSpec = Pick<Service, "previousSpec" | "previousSpecVersion" | "wasStopped">;
 
 /** The state, and the leader's time. */
 interface Moment {
@@ -24,30 +26,29 @@ interface Moment {
  * spec, even if the update changes nothing: image updaters compare both, and roll back after an error.
  * Unlike in swarm mode, the existing previous spec stays if the current spec has never worked.
  */
-export function previousSpecAfter(
-  service: Service,
-  next: ServiceSpec,
-  moment: Moment,
-): PreviousSpec {
-  const { previousSpec, previousSpecVersion, spec, specVersion } = service;
+export function previousSpecAfter(service: Service, next: Intent, moment: Moment): PreviousSpec {
+  const { previousSpec, previousSpecVersion, wasStopped = false } = service;
   if (previousSpec !== null && !hasWorked(service, previousSpec, next, moment)) {
-    return { previousSpec, previousSpecVersion };
+    return { previousSpec, previousSpecVersion, wasStopped };
   }
-  return { previousSpec: spec, previousSpecVersion: specVersion };
+  return asPrevious(service);
+}
+
+export function asPrevious({ spec, specVersion, isStopped = false }: Service): PreviousSpec {
+  return { previousSpec: spec, previousSpecVersion: specVersion, wasStopped: isStopped };
 }
 
 /** Whether the present version has worked. Until its update has completed, it has not. */
 function hasWorked(
   service: Service,
   previous: ServiceSpec,
-  next: ServiceSpec,
+  next: Intent,
   { view, nowMs }: Moment,
 ): boolean {
   if (readService(service.spec).isJob) {
     const outcome = outcomeOfJob(view, service, nowMs);
     // A run continues through an update that changes nothing, and may still fail.
-    const continues =
-      outcome === "running" && !isScheduled(service) && sameService(service.spec, next);
+    const continues = outcome === "running" && !isScheduled(service) && sameIntent(service, next);
     return outcome !== "failed" && !continues;
   }
   const state = service.updateStatus?.state;

@@ -1,7 +1,6 @@
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { recreated } from "../../../model/service/edit-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { started, stopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { type Moment, updateServiceChanges } from "./service-rows.ts";
@@ -9,7 +8,8 @@ import { type Moment, updateServiceChanges } from "./service-rows.ts";
 /** The changes that stop, start and restart a service. Its containers stay, and so does its definition. */
 
 export function stopChanges(service: Service, moment: Moment): readonly Change[] {
-  return updateServiceChanges(service, { spec: stopped(service.spec), updateStatus: null }, moment);
+  const { spec } = service;
+  return updateServiceChanges(service, { spec, isStopped: true, updateStatus: null }, moment);
 }
 
 /** @param spec - a new spec to start with, as for scaling a stopped service. */
@@ -18,7 +18,7 @@ export function startChanges(
   moment: Moment,
   spec: NamedSpec = service.spec,
 ): readonly Change[] {
-  return updateServiceChanges(service, { spec: started(spec), updateStatus: null }, moment);
+  return updateServiceChanges(service, { spec, isStopped: false, updateStatus: null }, moment);
 }
 
 /** Starts all tasks again, one at a time. A job runs again. */

@@ -16,7 +16,8 @@ import {
   sameTasks,
 } from "../../../model/service/spec-equality.ts";
 import { nextStartWait } from "../../../model/service/start-order.ts";
-import { isStopped } from "../../../model/service/stopping.ts";
+import type { Intent } from "../../../model/service/stopped-spec.ts";
+import { completionsOf, isStopped, isStoppedOnNodes } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import type { Service, UpdateStatus } from "../../../model/state/rows.ts";
@@ -25,7 +26,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/job-outcome.ts";
 import { isUpdating } from "../../../orchestrator/core/update.ts";
 import { rpcError } from "../errors.ts";
-import { previousSpecAfter } from "./previous-spec.ts";
+import { asPrevious, previousSpecAfter } from "./previous-spec.ts";
 
 /** Builds the changes that create, update or roll back a service. The callers have validated the spec. */
 
@@ -45,13 +46,14 @@ export function createServiceChanges(
   id: string,
   spec: NamedSpec,
   { view, nowMs, by }: Moment,
-  ports: readonly PortConfig[] = [],
+  { ports = [], isStopped = false }: Pick<ServiceUpdate, "ports" | "isStopped"> = {},
 ): readonly Change[] {
-  const schedule = nextScheduleState(view, null, spec, nowMs);
-  const startWait = nextStartWait(null, spec, { nowMs, runsAsJob: false });
+  const schedule = nextScheduleState(view, null, { spec, isStopped }, nowMs);
+  const startWait = nextStartWait(null, { spec, isStopped }, { nowMs, runsAsJob: false });
   const row: ServiceFields = {
     id,
     spec,
+    ...(isStopped && { isStopped }),
     specVersion: FIRST_SPEC_VERSION,
     ...(by && { author: { specVersion: FIRST_SPEC_VERSION, by, atMs: nowMs } }),
     previousSpec: null,
@@ -109,6 +111,8 @@ function nextSpecVersion(view: StateView, service: Service): number {
 
 export interface ServiceUpdate {
   readonly spec: NamedSpec;
+  /** Absent: a stopped service stays stopped, and a started one started. */
+  readonly isStopped?: boolean | undefined;
   readonly updateStatus: UpdateStatus | null;
   /** All tasks start again in their containers, although the spec may be the same. */
   readonly isRestart?: boolean;
@@ -124,6 +128,7 @@ export function rollbackOf(service: Service, nowMs: number): ServiceUpdate {
   const [earlier = service.previousSpec] = onNewestHosts([service.previousSpec], [[service.spec]]);
   return {
     spec: withNewestAuth(withKeptImageVolumes(earlier, service.spec), [service.spec]),
+    isStopped: service.wasStopped === true,
     updateStatus: {
       state: "rollback_started",
       startedAtMs: nowMs,
@@ -137,30 +142,35 @@ export function rollbackOf(service: Service, nowMs: number): ServiceUpdate {
  * Whether an update executes a job again: its tasks or their number change, or it has failed. So a
  * stack that is deployed again does not repeat its one-off steps.
  */
-function repeatsJob(service: Service, spec: NamedSpec, { view, nowMs }: Moment): boolean {
+function repeatsJob(service: Service, next: Intent, { view, nowMs }: Moment): boolean {
+  const { spec } = next;
   if (!readService(spec).isJob) return false;
   const isSame =
     !isScheduled(service) &&
     sameTasks(service.spec, spec) &&
+    completionsOf(service) === completionsOf(next) &&
     sameSpec(SERVICE_SPEC_SHAPE, { Mode: service.spec.Mode }, { Mode: spec.Mode });
   return !isSame || outcomeOfJob(view, service, nowMs) === "failed";
 }
 
 /**
- * The update status that carries over to `spec`. Null if the change starts a new update, which also
+ * The update status that carries over to `next`. Null if the change starts a new update, which also
  * resumes a paused one. A running update or rollback survives every change that keeps the tasks, and a
  * pause survives scaling.
  */
-export function statusAfter(service: Service, spec: NamedSpec): UpdateStatus | null {
+export function statusAfter(service: Service, next: Intent): UpdateStatus | null {
   const { updateStatus: status, spec: present } = service;
+  const { spec } = next;
   if (status === null || !sameTasks(present, spec) || !samePlacement(present, spec)) return null;
+  if (isStopped(next) || isStoppedOnNodes(service)) return null;
   const { replicas } = readService(spec);
   const isScaling =
+    !isStopped(service) &&
     replicas !== readService(present).replicas &&
     sameService(present, { ...spec, Mode: present.Mode ?? {} });
   const continues = isUpdating(service) || (status.state === "paused" && isScaling);
   // Without replicas, the update would complete although no task has proven it.
-  if (!continues || replicas === 0 || isStopped(spec)) return null;
+  if (!continues || replicas === 0) return null;
   // The planner finds out again whether the update is late, because the deadline may have changed.
   const { isOverdue: _wasOverdue, ...record } = status;
   return { ...record, firstVersion: firstVersionOfUpdate(service) };
@@ -174,36 +184,36 @@ export function updateServiceChanges(
 ): readonly Change[] {
   const { view, nowMs, by } = moment;
   const { isRestart = false } = asked;
-  const update = { ...asked, spec: refillingFiles(view, service, asked.spec) };
+  const spec = refillingFiles(view, service, asked.spec);
+  const update = { ...asked, spec, isStopped: asked.isStopped ?? isStopped(service) };
   const specVersion = nextSpecVersion(view, service);
-  const schedule = nextScheduleState(view, service, update.spec, nowMs);
-  const runsNow = schedule === null && repeatsJob(service, update.spec, moment);
-  const runsAsJob = schedule !== null || readService(update.spec).isJob;
+  const schedule = nextScheduleState(view, service, update, nowMs);
+  const runsNow = schedule === null && repeatsJob(service, update, moment);
+  const runsAsJob = schedule !== null || readService(spec).isJob;
   // Only a rollback brings its own status. It repairs something, so it does not wait for dependencies.
   const isRollback = update.updateStatus !== null;
   const startWait = isRollback
     ? null
-    : nextStartWait(service, update.spec, { nowMs, runsAsJob, isRestart });
-  const previous = isRollback
-    ? { previousSpec: service.spec, previousSpecVersion: service.specVersion }
-    : previousSpecAfter(service, update.spec, moment);
+    : nextStartWait(service, update, { nowMs, runsAsJob, isRestart });
+  const previous = isRollback ? asPrevious(service) : previousSpecAfter(service, update, moment);
   return [
     patchOf("services", service, {
-      spec: update.spec,
+      spec,
+      isStopped: update.isStopped,
       specVersion,
       ...(by && { author: { specVersion, by, atMs: nowMs } }),
       ...previous,
-      ...scaledAfter(service, update.spec),
-      updateStatus: update.updateStatus ?? (isRestart ? null : statusAfter(service, update.spec)),
+      ...scaledAfter(service, update),
+      updateStatus: update.updateStatus ?? (isRestart ? null : statusAfter(service, update)),
       // A rollback ends a restart that is still in progress.
       ...(isRollback && service.restartedInVersion ? { restartedInVersion: 0 } : {}),
       ...(isRestart && { restartedInVersion: specVersion }),
-      ...nextEndpoint(service, update.spec),
+      ...nextEndpoint(service, spec),
       ...(update.ports && { endpoint: { ...service.endpoint, ports: update.ports } }),
       ...(schedule === null && !isScheduled(service) ? {} : { schedule }),
       ...(startWait === null && !service.startWait ? {} : { startWait }),
       ...(runsNow ? { jobIteration: service.jobIteration + 1, jobLastExecutionMs: nowMs } : {}),
     }),
-    specRow(service.id, specVersion, update.spec),
+    specRow(service.id, specVersion, spec),
   ];
 }

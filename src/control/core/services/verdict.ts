@@ -230,7 +230,7 @@ function failureOf({ view, service, nowMs }: ServiceDraft): Omit<Judgment, "stat
  */
 function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evidence): Judgment {
   const { view, service, nowMs } = draft;
-  if (isStopped(service.spec) || isWhollyStopped(view, service.id))
+  if (isStopped(service) || isWhollyStopped(view, service.id))
     return { state: "ready", condition: "working", reason: "stopped" };
   if (isScheduled(service))
     return { state: "ready", condition: "working", reason: "runs on a schedule" };

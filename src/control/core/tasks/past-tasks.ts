@@ -1,6 +1,7 @@
 import { MS_PER_S } from "../../../base/units.ts";
 import type { NamedSpec, PortConfig } from "../../../model/api/service-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import type { Intent } from "../../../model/service/stopped-spec.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { newTask } from "../../../model/state/new-task.ts";
 import type { Task } from "../../../model/state/rows.ts";
@@ -32,13 +33,13 @@ export interface ServicePast {
  */
 export function createWithPast(
   id: string,
-  spec: NamedSpec,
+  { spec, isStopped }: Intent<NamedSpec>,
   { ports, tasks }: ServicePast,
   moment: Moment,
 ): readonly Change[] {
   const rows = tasks.flatMap(task => rowsOf(id, spec, task, moment));
   return [
-    ...createServiceChanges(id, spec, moment, ports),
+    ...createServiceChanges(id, spec, moment, { ports, isStopped }),
     ...rows.map((row): Change => ({ op: "create", table: "tasks", row })),
   ];
 }

@@ -1,5 +1,5 @@
 import type { ScalingView } from "../../../model/answers/pool-views.ts";
-import { activeScale, replicasOf } from "../../../model/service/replicas.ts";
+import { replicasOf, scaleOf } from "../../../model/service/replicas.ts";
 import { measureLoads, scaledServices } from "../../../orchestrator/autoscaler.ts";
 import { advise } from "../../../orchestrator/core/scaling.ts";
 import { ofAnyProject, ofService, only } from "../../access/subjects.ts";
@@ -14,7 +14,7 @@ async function listScaling(ctx: OperationContext, { ref }: Ref): Promise<readonl
   const services = ref === "" ? scaledServices(view) : [findService(view, ref)];
   const loads = await measureLoads(ctx, services, askerOf(ctx), ctx.signal);
   return services.flatMap(service => {
-    const scale = activeScale(service.spec);
+    const scale = scaleOf(service);
     if (scale === null) return [];
     return {
       serviceId: service.id,

@@ -11,9 +11,9 @@ import { keptHostNotes } from "../../../model/service/host-tie.ts";
 import { replicasWarnings } from "../../../model/service/replicas.ts";
 import { scheduleIn } from "../../../model/service/schedule.ts";
 import { usersWarnings } from "../../../model/service/site-users.ts";
-import { sameService } from "../../../model/service/spec-equality.ts";
 import { servicesAfter } from "../../../model/service/start-order.ts";
-import { isStopped } from "../../../model/service/stopping.ts";
+import { apiSpecOf, intentOf } from "../../../model/service/stopped-spec.ts";
+import { isStopped, sameIntent } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import type { Service } from "../../../model/state/rows.ts";
@@ -116,7 +116,8 @@ async function createService(
   const { id, past } = args;
   const sent = withRegistryAuth(readSpec(ctx.view, args), args.registryAuth);
   // The ports of a service that is taken over are not new.
-  const spec = past ? sent : withClosedPorts(ctx.view, sent);
+  const intent = intentOf(past ? sent : withClosedPorts(ctx.view, sent));
+  const { spec } = intent;
   const name = spec.Name;
   // Ask the nodes for the devices that the service needs, so that no task goes to a node without them.
   await probeRequirements(ctx, spec);
@@ -129,7 +130,9 @@ async function createService(
   await ctx.exclusive(locksOf(spec), () =>
     createOnce(ctx, { table: "services", id, spec }, () => {
       checkConflicts(ctx.view, { id, spec });
-      return past ? createWithPast(id, spec, past, ctx) : createServiceChanges(id, spec, ctx);
+      return past
+        ? createWithPast(id, intent, past, ctx)
+        : createServiceChanges(id, spec, ctx, intent);
     }),
   );
   const volumeWarnings = await dataWarnings(ctx, id);
@@ -177,14 +180,14 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const before = await ctx.exclusive([...locksOf(given), ...locksOf(previous ?? {})], async () => {
     const service = findService(ctx.view, args.ref);
     const auth = args.registryAuth || inheritedAuth(service, args.registryAuthFrom);
-    const spec = underComposeRules(ctx.view, service.spec, withRegistryAuth(given, auth));
-    checkUpdate(ctx.view, service, spec);
-    const asked = rollsBack ? rollbackOf(service, ctx.nowMs) : { spec, updateStatus: null };
-    const update = { ...asked, spec: underComposeRules(ctx.view, service.spec, asked.spec) };
+    const next = underComposeRules(ctx.view, service.spec, intentOf(withRegistryAuth(given, auth)));
+    checkUpdate(ctx.view, service, next.spec);
+    const asked = rollsBack ? rollbackOf(service, ctx.nowMs) : { ...next, updateStatus: null };
+    const update = { ...asked, ...underComposeRules(ctx.view, service.spec, asked) };
     if (service.version !== args.version) throw outOfSequence();
     if (rollsBack) {
       checkComposeRollback(ctx.view, service);
-      if (args.mustChange === true && sameService(service.spec, update.spec)) {
+      if (args.mustChange === true && sameIntent(service, update)) {
         refusePlainly(
           `a rollback would not change ${service.spec.Name}, because its last update changed nothing. ` +
             "Deploy the version that you want, for example with swarmd service update --image",
@@ -244,20 +247,21 @@ async function checkAndRehearse(
   args: PlanServiceArgs,
 ): Promise<ServicePlan> {
   const { view } = ctx;
-  const given = withClosedPorts(view, readSpec(view, args, args.ref || null));
+  const given = intentOf(withClosedPorts(view, readSpec(view, args, args.ref || null)));
   const service = args.ref === "" ? null : findService(view, args.ref);
-  const spec = service === null ? given : underComposeRules(view, service.spec, given);
+  const next = service === null ? given : underComposeRules(view, service.spec, given);
+  const { spec } = next;
   if (service === null) checkConflicts(view, { id: args.id, spec });
   else checkUpdate(view, service, spec);
-  refuseLarge(spec);
+  refuseLarge(apiSpecOf(next));
   await probeRequirements(ctx, spec);
   if (service === null) {
-    const plan = await rehearse(ctx, args.id, createServiceChanges(args.id, spec, ctx));
+    const plan = await rehearse(ctx, args.id, createServiceChanges(args.id, spec, ctx, next));
     return { ...plan, ...nextRunOf(ctx, spec, null) };
   }
-  refuseLarge(service.spec);
+  refuseLarge(apiSpecOf(service));
   const rehearsed = rehearsedSpec(spec, view.tasksOfService(service.id).length);
-  const update = { spec: rehearsed, updateStatus: null };
+  const update = { ...next, spec: rehearsed, updateStatus: null };
   const plan = await rehearse(ctx, service.id, updateServiceChanges(service, update, ctx));
   return { ...plan, ...nextRunOf(ctx, spec, service) };
 }
@@ -315,7 +319,7 @@ async function startByName(ctx: OperationContext, { ref }: Ref): Promise<void> {
   const service = ctx.view.table("services").get(findStartable(ctx, { ref })?.id ?? "");
   if (service === undefined) return;
   const task = endedStopNamed(ctx.view, service, ref);
-  if (isStopped(service.spec) || task === undefined) return ctx.submit(startChanges(service, ctx));
+  if (isStopped(service) || task === undefined) return ctx.submit(startChanges(service, ctx));
   // Without the flag, the planner gives the task a successor. The empty patch wakes it.
   const { isStoppedByHand: _stopped, ...status } = task.status;
   await ctx.submit([{ op: "taskStatus", id: task.id, status }, patchOf("services", service, {})]);

@@ -11,7 +11,7 @@ import { type Change, patchOf } from "../../../model/state/change.ts";
 import { EMPTY_PLAN, type Plan } from "../../../model/state/planner.ts";
 import type { Down, Release } from "../../../model/state/release-rows.ts";
 import { isDown, lastDownOf, releasesOf, removedByDown } from "../../../model/state/releases.ts";
-import type { Network, Service } from "../../../model/state/rows.ts";
+import type { Network } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
@@ -56,15 +56,12 @@ export function newDown(view: StateView, stack: string, removed: readonly NamedS
 export function changesSinceDown(
   view: StateView,
   stack: string,
-  steps: readonly {
-    readonly before?: Service | undefined;
-    readonly after?: NamedSpec | undefined;
-  }[],
+  steps: readonly Record<"before" | "after", NamedSpec | undefined>[],
 ): readonly string[] {
   const removed = onPresentNetworks(view, { stack, services: removedByDown(view, stack) });
   const lastSpec = (name = ""): NamedSpec | undefined => removed.find(({ Name }) => Name === name);
   return steps
-    .map(({ before, after }) => changeLine(stack, before?.spec ?? lastSpec(after?.Name), after))
+    .map(({ before, after }) => changeLine(stack, before ?? lastSpec(after?.Name), after))
     .sort();
 }
 

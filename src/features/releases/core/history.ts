@@ -109,7 +109,7 @@ function unprovenOf({ view, nowMs }: Moment, specs: readonly NamedSpec[]) {
     const service = view.serviceByName(spec.Name);
     const isSame =
       service !== undefined &&
-      !isStopped(service.spec) &&
+      !isStopped(service) &&
       sameTasks(service.spec, withStateOf(spec, service.spec));
     const progress = isSame ? releaseProgressOf(view, service, nowMs) : null;
     return progress?.state === "ready" ? [] : { name: spec.Name, progress };
@@ -185,6 +185,14 @@ export function withOutsideChanges(releases: readonly Release[], target: Release
 
 interface AddedRelease extends Omit<NewRelease, "state" | "dataBefore"> {
   readonly dataBefore?: Omit<DataBefore, "release"> | undefined;
+  /** The services that it leaves stopped, and so cannot watch. Absent: those that are stopped now. */
+  readonly stopped?: readonly string[];
+}
+
+export function stoppedNames(view: StateView, stack: string): readonly string[] {
+  return servicesOfStack(view, stack)
+    .filter(isStopped)
+    .map(({ spec }) => spec.Name);
 }
 
 /**
@@ -194,7 +202,7 @@ interface AddedRelease extends Omit<NewRelease, "state" | "dataBefore"> {
 export function appendRelease(
   moment: Moment,
   stack: string,
-  { dataBefore, ...added }: AddedRelease,
+  { dataBefore, stopped = stoppedNames(moment.view, stack), ...added }: AddedRelease,
 ): { readonly number: number; readonly changes: readonly Change[] } {
   const earlier = releasesOf(moment.view, stack);
   const last = earlier.at(-1);
@@ -207,8 +215,9 @@ export function appendRelease(
     .map(({ name }) => name);
   // `stack deploy` has made its changes already, so they cannot be told from those of others.
   const found = added.origin === "stack deploy" ? null : outsideRelease(moment, stack, inherited);
-  const idle = byName(added.services.filter(isStopped));
-  const watched = [...new Set([...added.watched, ...inherited])].filter(name => !idle.has(name));
+  const watched = [...new Set([...added.watched, ...inherited])].filter(
+    name => !stopped.includes(name),
+  );
   // Another client may have broken a service that this release does not touch. The release then records
   // that service's last proven spec, so that a rollback to this release does not bring the broken one back.
   const unadopted = byName(found?.earlier.filter(spec => !watched.includes(spec.Name)) ?? []);

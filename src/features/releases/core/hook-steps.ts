@@ -4,6 +4,7 @@ import { recreated } from "../../../model/service/edit-spec.ts";
 import { sameContainers } from "../../../model/service/kept-containers.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
+import { apiSpecOf } from "../../../model/service/stopped-spec.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { Step } from "./steps.ts";
@@ -41,10 +42,10 @@ export function asHook(
   if (earlier.some(step => step.after?.Name === owner && renewsContainers(step))) {
     const own = ownStep();
     const after = own?.after ?? before.spec;
-    return sameTasks(before.spec, after) ? { before, after: recreated(after) } : own;
+    return sameTasks(before.spec, after) ? { ...own, before, after: recreated(after) } : own;
   }
   const isKept = onlyInherits(
-    before.spec,
+    apiSpecOf(before),
     sent,
     all.find(({ Name }) => Name === owner),
   );

@@ -16,8 +16,7 @@ import { isExhausted } from "../../../orchestrator/core/restart-policy.ts";
  */
 
 function idleSlots(draft: ServiceDraft): readonly Slot[] {
-  const { spec } = draft.service;
-  if (!runsContinuously(spec) || isStopped(spec)) return [];
+  if (!runsContinuously(draft.service.spec) || isStopped(draft.service)) return [];
   const isStoppedByHand = ({ wanted }: Slot): boolean =>
     wanted.length > 0 && wanted.every(({ status }) => status.isStoppedByHand);
   return draft

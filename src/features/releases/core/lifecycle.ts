@@ -13,7 +13,7 @@ import {
   withoutCompanions,
 } from "../../../model/service/restartable.ts";
 import { declaredRole, roleOf, runsContinuously } from "../../../model/service/role.ts";
-import { isStopped, started } from "../../../model/service/stopping.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import { currentOf, releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { unscoped } from "../../../model/state/stack-names.ts";
@@ -87,8 +87,8 @@ function refuseCompanions(stack: string, services: readonly Service[], verb: str
 
 function refuseEmpty({ stack, chosen }: Choice): void {
   for (const { spec } of chosen) {
-    const { mode, startedReplicas, main } = readService(spec);
-    if (!runsContinuously(spec) || mode !== "replicated" || startedReplicas > 0 || main) continue;
+    const { mode, replicas, main } = readService(spec);
+    if (!runsContinuously(spec) || mode !== "replicated" || replicas > 0 || main) continue;
     const own = unscoped(stack, spec.Name);
     refusePlainly(`${own} has no replicas: ${composeCommand(stack, `scale ${own}=1`)}`);
   }
@@ -104,7 +104,7 @@ const stop: Rule = ({ view }, { stack, all, chosen }) => {
   // A schedule that a user has suspended is left alone, because `start` would resume it.
   const schedules = mains.filter(({ schedule }) => schedule?.suspended === false);
   const edits = [...schedules, ...servers]
-    .filter(({ spec }) => !isStopped(spec))
+    .filter(service => !isStopped(service))
     .map(one => edit(stack, one.schedule ? "Suspending" : "Stopping", one, "stop"));
   return { edits, awaited: servers };
 };
@@ -117,7 +117,7 @@ const start: Rule = (moment, choice) => {
     outcomeOfJob(moment.view, service, moment.nowMs) === "failed";
   const reached = inStartOrder(withDependencies(chosen, all), all);
   const edits = reached.flatMap(service => {
-    if (isStopped(service.spec)) return edit(stack, "Starting", service, "start");
+    if (isStopped(service)) return edit(stack, "Starting", service, "start");
     const idle = isFailedJob(service) ? "all" : idleShare(moment, service);
     if (idle === "none") return [];
     return edit(stack, "Starting", service, idle === "all" ? "restart" : "refill");
@@ -132,7 +132,7 @@ function withDependents(
 ): readonly Service[] {
   const found = new Set(chosen);
   for (const { spec: cause } of found) {
-    for (const other of all.filter(({ spec }) => !isStopped(spec)))
+    for (const other of all.filter(service => !isStopped(service)))
       if (causes[other.spec.Name]?.split(",").includes(cause.Name)) found.add(other);
   }
   return [...found];
@@ -142,7 +142,7 @@ function withDependents(
 const restart: Rule = ({ view }, choice, { RestartsWith }) => {
   const { stack, all, chosen, isNamed } = choice;
   if (isNamed) refuseEmpty(choice);
-  const disabled = chosen.find(({ spec }) => isNamed && isDisabledJob(spec));
+  const disabled = chosen.find(one => isNamed && !isStopped(one) && isDisabledJob(one.spec));
   if (disabled !== undefined) {
     const own = unscoped(stack, disabled.spec.Name);
     refusePlainly(
@@ -153,13 +153,13 @@ const restart: Rule = ({ view }, choice, { RestartsWith }) => {
   const causes = RestartsWith ?? currentOf(releasesOf(view, stack))?.restartsWith;
   // A restart of the whole project repeats no migration.
   const reached = mainsOf(withDependents(choice, causes)).filter(
-    ({ spec }) => isRestartable(spec, isNamed) || isStopped(spec),
+    service => isRestartable(service.spec, isNamed) || isStopped(service),
   );
   const name = chosen[0]?.spec.Name;
   if (reached.length === 0 && name !== undefined && isNamed)
     refusePlainly(`${unscoped(stack, name)} runs on a schedule: swarmd cron run ${name}`);
   const edits = inStartOrder(reached, all).map(one =>
-    edit(stack, "Restarting", one, isStopped(one.spec) ? "start" : "restart"),
+    edit(stack, "Restarting", one, isStopped(one) ? "start" : "restart"),
   );
   return { edits, awaited: reached };
 };
@@ -171,25 +171,24 @@ const scale: Rule = ({ view }, { stack, all, chosen }, { Replicas = {} }) => {
     const { spec } = service;
     const own = unscoped(stack, spec.Name);
     const count = Replicas[spec.Name] ?? 0;
-    const { isGlobal, replicas, startedReplicas } = readService(spec);
-    const isAutoscaled = activeScale(started(spec)) !== null;
+    const { isGlobal, replicas } = readService(spec);
+    const isAutoscaled = activeScale(spec) !== null;
     if (!runsContinuously(spec) || isGlobal)
       refusePlainly(`${own} is a job or global, and cannot be scaled`);
-    if (count > 0 && count !== startedReplicas && isAutoscaled)
-      refusePlainly(followsLoadText(spec.Name));
-    if (count === replicas && !isStopped(spec)) return [];
+    if (count > 0 && count !== replicas && isAutoscaled) refusePlainly(followsLoadText(spec.Name));
+    if (count === replicas && !isStopped(service)) return [];
     const companions = (count > 1 ? view.companionsOf(spec.Name) : []).map(companion => ({
       ...edit(stack, "Scaling", companion, "start"),
       after: forManyReplicas(view, companion.spec),
     }));
-    const running = started(count > 1 ? forManyReplicas(view, spec) : spec);
+    const running = count > 1 ? forManyReplicas(view, spec) : spec;
     return [
       ...companions.filter(({ before, after }) => after !== before.spec),
       {
         before: service,
         effect: "start" as const,
         after: withReplicas(running, count),
-        text: `Scaling ${own} from ${replicas} to ${count}`,
+        text: `Scaling ${own} from ${isStopped(service) ? 0 : replicas} to ${count}`,
       },
     ];
   });

@@ -9,9 +9,9 @@ function lostContainers(view: StateView, { before, after }: Step): number {
   if (before === undefined) return 0;
   const holders = view.tasksOfService(before.id).filter(task => holdsKeptContainer(view, task));
   const fitting = holders.filter(({ slot }) => sameContainers(before.spec, after, slot)).length;
-  const { mode, main, scale, startedReplicas } = readService(after);
-  const hasFixedCount = mode === "replicated" && main === null && !(scale && startedReplicas > 0);
-  return holders.length - (hasFixedCount ? Math.min(fitting, startedReplicas) : fitting);
+  const { mode, main, scale, replicas } = readService(after);
+  const hasFixedCount = mode === "replicated" && main === null && !(scale && replicas > 0);
+  return holders.length - (hasFixedCount ? Math.min(fitting, replicas) : fitting);
 }
 
 /** Says which containers take their files with them. Empty if none does. */

@@ -158,7 +158,7 @@ function watchedProgress(
   const { services, watched } = release;
   return services.flatMap(spec => {
     const service = watched.includes(spec.Name) ? view.serviceByName(spec.Name) : undefined;
-    if (service === undefined || isStopped(service.spec)) return [];
+    if (service === undefined || isStopped(service)) return [];
     const isSame = (other: NamedSpec): boolean => sameTasks(service.spec, other);
     if (isSame(spec) || specsToRestore(view, { ...release, services: [spec] }).some(isSame))
       return { ...releaseProgressOf(view, service, nowMs, watchedForMs), service };

@@ -65,12 +65,10 @@ function consentOf(
     left.length > 0 ? left.includes(spec.Name) : !readService(spec).isJob,
   );
   const [first] = awaited;
-  if (first === undefined || awaited.some(({ spec }) => isStopped(spec))) return null;
+  if (first === undefined || awaited.some(isStopped)) return null;
   return { by: authorOf(first)?.by ?? "" };
 }
 
 function stillStopped(view: StateView, names: readonly string[]): readonly Service[] {
-  return names
-    .flatMap(name => view.serviceByName(name) ?? [])
-    .filter(service => isStopped(service.spec));
+  return names.flatMap(name => view.serviceByName(name) ?? []).filter(isStopped);
 }

@@ -2,12 +2,12 @@ import { errorMessage, isSwarmError } from "../../../base/errors.ts";
 import { checkReferences } from "../../../control/core/conflicts/references.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import { stopChanges } from "../../../control/core/services/run-state.ts";
-import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { isUndone } from "../../../model/service/code.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { declaredRole, roleOf } from "../../../model/service/role.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
-import { isStopped, started, stopped } from "../../../model/service/stopping.ts";
+import type { Intent } from "../../../model/service/stopped-spec.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import type { Plan, PlanContext } from "../../../model/state/planner.ts";
@@ -35,7 +35,7 @@ import { stopsLater } from "../../../orchestrator/core/stop-order.ts";
 import { markUndone, unseenJobs } from "../../backups/core/undone-jobs.ts";
 import { appendRelease } from "./history.ts";
 import { endRuns, planJobWait } from "./restore-jobs.ts";
-import { changeLines, type Step, stepChanges } from "./steps.ts";
+import { changeLines, endsStopped, type Step, stepChanges } from "./steps.ts";
 import { stepsWithData } from "./undo-steps.ts";
 
 /**
@@ -114,8 +114,8 @@ function stepsOf(restore: OpenRestore): readonly Step[] {
  * Whether the restore must stop the service. A job ends by itself, and a companion (a service that runs
  * beside the tasks of a `main` service) ends with that service.
  */
-function isStoppable(spec: NamedSpec): boolean {
-  return readService(spec).main === null && declaredRole(spec) !== "step" && !isStopped(spec);
+function isStoppable({ spec, isStopped }: Intent): boolean {
+  return readService(spec).main === null && declaredRole(spec) !== "step" && !isStopped;
 }
 
 function withStopped({ stopped: known = [] }: VolumeMove, names: readonly string[]): MoveStep {
@@ -129,7 +129,7 @@ function withStopped({ stopped: known = [] }: VolumeMove, names: readonly string
 function servicesToStop(view: StateView, stack: string): readonly Service[] {
   return servicesOfStack(view, stack).filter(
     service =>
-      isStoppable(service.spec) &&
+      isStoppable(service) &&
       roleOf(view, service) !== "step" &&
       service.schedule?.suspended !== true,
   );
@@ -160,7 +160,7 @@ function stopServices({ view, stack, parts, nowMs }: OpenRestore): readonly Chan
 function isAnyRunning(view: StateView, stack: string): boolean {
   if (endRuns(view, stack).length > 0) return true;
   return servicesOfStack(view, stack)
-    .filter(service => isStopped(service.spec) || isScheduled(service))
+    .filter(service => isStopped(service) || isScheduled(service))
     .flatMap(({ id }) => view.tasksOfService(id))
     .some(task => occupiesNode(task) && !isGone(nodeOf(view, task.nodeId)));
 }
@@ -169,13 +169,13 @@ function isAnyRunning(view: StateView, stack: string): boolean {
 function switchServices(restore: OpenRestore): readonly Change[] {
   const { view, parts, returnsTo, nowMs, ids } = restore;
   const steps = stepsOf(restore);
-  const unstopped = steps.flatMap(({ after }) => (after && isStoppable(after) ? after.Name : []));
+  const mustStop = (step: Step): boolean =>
+    step.after !== undefined && isStoppable({ spec: step.after, isStopped: endsStopped(step) });
+  const unstopped = steps.filter(mustStop).flatMap(({ after }) => after?.Name ?? []);
   // The restore starts the services in its list `stopped` at its end. Add those that the steps create
   // again, before they exist, so that they are started with the others.
   const record = withStopped(parts[0], unstopped);
-  const all = steps.map(step =>
-    step.after && isStoppable(step.after) ? { ...step, after: stopped(step.after) } : step,
-  );
+  const all = steps.map(step => (mustStop(step) ? { ...step, isStopped: true } : step));
   const rollback = `the stack returns to release ${returnsTo}, with its data`;
   return [
     patchMove(parts[0], record),
@@ -223,8 +223,10 @@ function releaseChanges(
     origin: returnsTo === undefined ? "restore" : "rollback",
     by,
     ...(repeated.commit && { commit: repeated.commit }),
-    services: specs.map(spec => (watched.includes(spec.Name) ? started(spec) : spec)),
+    services: specs,
     watched,
+    // The restore starts the watched services at its end.
+    stopped: [],
     changes: [...changeLines(stack, steps), `data: ${names.join(", ")}`],
     returnsTo: repeated.number,
     restored: { id, atMs },

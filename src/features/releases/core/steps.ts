@@ -21,6 +21,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import { declaredRole, roleOf } from "../../../model/service/role.ts";
 import { publishedKey } from "../../../model/service/service-port.ts";
 import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
+import { apiSpecOf } from "../../../model/service/stopped-spec.ts";
 import { isStopped, withStateOf } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
@@ -43,13 +44,23 @@ export const NO_RUNS = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 0 
 export interface Step {
   readonly before?: Service | undefined;
   readonly after?: NamedSpec;
-  /** As in `ServiceUpdate`. */
+  /** These two are as in `ServiceUpdate`. */
+  readonly isStopped?: boolean | undefined;
   readonly isRestart?: true;
 }
 
-/** The new spec for a comparison with the old one, in which a restart shows as a forced update. */
-export function comparedAfter({ after, isRestart }: Step): NamedSpec | undefined {
-  return after && isRestart ? recreated(after) : after;
+export function endsStopped({ before, isStopped }: Step): boolean {
+  return isStopped ?? before?.isStopped ?? false;
+}
+
+/** The specs of the step in the form of the API. A restart shows as a forced update. */
+export function shownSpecs(step: Step): Record<"before" | "after", NamedSpec | undefined> {
+  const { before, after, isRestart } = step;
+  const spec = after && isRestart ? recreated(after) : after;
+  return {
+    before: before && apiSpecOf(before),
+    after: spec && apiSpecOf({ spec, isStopped: endsStopped(step) }),
+  };
 }
 
 /** Whether an existing service gets new tasks. */
@@ -59,7 +70,10 @@ export function replacesTasks({ before, after, isRestart }: Step): boolean {
 }
 
 export function changeLines(stack: string, steps: readonly Step[]): readonly string[] {
-  return steps.map(step => changeLine(stack, step.before?.spec, comparedAfter(step))).sort();
+  return steps
+    .map(shownSpecs)
+    .map(({ before, after }) => changeLine(stack, before, after))
+    .sort();
 }
 
 /** Whether the service is updated in place. A mode cannot change, so a new mode needs a new service. */
@@ -79,6 +93,7 @@ export interface StepOptions {
 /** The changes that carry out a step: an update in place, or else a removal, a creation or both. */
 export function stepChanges(step: Step, moment: Moment, options: StepOptions): readonly Change[] {
   const { before, after, isRestart = false } = step;
+  const state = { isStopped: endsStopped(step) };
   if (before !== undefined && after !== undefined && isUpdate(step)) {
     const { rollback: message } = options;
     const updateStatus: UpdateStatus | null =
@@ -92,7 +107,13 @@ export function stepChanges(step: Step, moment: Moment, options: StepOptions): r
     // Release the published ports that another service gets in the same transaction.
     const ports = before.endpoint.ports.filter(port => !taken.has(publishedKey(port)));
     const releasesPorts = ports.length < before.endpoint.ports.length;
-    const update = { spec: after, updateStatus, isRestart, ...(releasesPorts && { ports }) };
+    const update = {
+      spec: after,
+      ...state,
+      updateStatus,
+      isRestart,
+      ...(releasesPorts && { ports }),
+    };
     return updateServiceChanges(before, update, moment);
   }
   const fields = { pendingDelete: true };
@@ -100,7 +121,7 @@ export function stepChanges(step: Step, moment: Moment, options: StepOptions): r
     ...(before === undefined
       ? []
       : [{ op: "patch", table: "services", id: before.id, fields } as const]),
-    ...(after === undefined ? [] : createServiceChanges(options.ids.newId(), after, moment)),
+    ...(after === undefined ? [] : createServiceChanges(options.ids.newId(), after, moment, state)),
   ];
 }
 
@@ -185,16 +206,17 @@ export function stepsBackTo(
     if (isSameMode && roleOf(view, before) === "step") {
       // An ordinary service that runs once would run again with any change of its spec.
       if (!isJob) return [];
-      // A completed job stays as it is. A stopped job has zero runs and so counts as complete too, but has
-      // done nothing, so it gets the release's spec.
-      if (!isStopped(before.spec) && outcomeOfJob(view, before, nowMs) === "complete") return [];
+      // A completed job stays as it is. A stopped job counts as complete too, but has done nothing, so it
+      // gets the release's spec.
+      if (!isStopped(before) && outcomeOfJob(view, before, nowMs) === "complete") return [];
     }
     if (declaredRole(spec) !== "step") {
       return isSameMode && sameService(before.spec, spec) ? [] : { before, after: spec };
     }
     // A global job has no count of runs that could be set to 0.
     if (mode === "global-job") return [];
-    return { before, after: { ...spec, Mode: NO_RUNS } };
+    // A stopped job keeps its runs for its start.
+    return { before, after: before?.isStopped ? spec : { ...spec, Mode: NO_RUNS } };
   });
   return [...removals, ...returns];
 }

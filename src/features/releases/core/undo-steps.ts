@@ -5,7 +5,8 @@ import { withReplicas } from "../../../model/service/edit-spec.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { mayBeUndeclaredStep } from "../../../model/service/role.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
-import { isStopped, placedNowhere, started, stopped } from "../../../model/service/stopping.ts";
+import { placedNowhere } from "../../../model/service/stopped-spec.ts";
+import { isStopped } from "../../../model/service/stopping.ts";
 import type { DataHistory } from "../../../model/state/data-history.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -34,10 +35,11 @@ export function stepsWithData(
     const before = view.serviceByName(spec.Name);
     const hasNoStep = before !== undefined && steps.every(step => step.before !== before);
     if (!hasNoStep || sameTasks(before.spec, spec)) return [];
+    if (isStopped(before)) return { before, after: spec };
     // An unfinished global job would continue on the restored data, so place it on no node.
     if (readService(spec).mode === "global-job" && !hasCompleted(view, before, nowMs))
       return { before, after: placedNowhere(spec) };
-    const after = isStopped(spec) ? spec : withoutWork(spec);
+    const after = withoutWork(spec);
     return after === null ? [] : { before, after };
   });
   return [...steps, ...undone].map(step => withoutRepeat(view, step, history));
@@ -55,8 +57,8 @@ function withoutRepeat(view: StateView, step: Step, history: DataHistory | undef
   if (!dataHasItsWork) return step;
   // Leave a service with callers alone: a database that somebody has stopped has exited with 0 too.
   const tasks = before ? view.tasksOfService(before.id) : [];
-  const idle = hasCallers(readService(after), { tasks }) ? null : withoutWork(started(after));
-  return idle === null ? step : { before, after: isStopped(after) ? stopped(idle) : idle };
+  const idle = hasCallers(readService(after), { tasks }) ? null : withoutWork(after);
+  return idle === null ? step : { ...step, after: idle };
 }
 
 /** The spec with no runs or replicas. Null for a global service, which has no count. */

@@ -35,8 +35,9 @@ import { readService } from "../../../model/service/read-service.ts";
 import { roleOf } from "../../../model/service/role.ts";
 import { withFullNamesOf } from "../../../model/service/short-names.ts";
 import { usersWarnings } from "../../../model/service/site-users.ts";
-import { sameService, sameTasks } from "../../../model/service/spec-equality.ts";
-import { isStopped, sameVersion } from "../../../model/service/stopping.ts";
+import { sameTasks } from "../../../model/service/spec-equality.ts";
+import { apiSpecOf, type Intent, intentOf } from "../../../model/service/stopped-spec.ts";
+import { isStopped, sameIntent, sameVersion } from "../../../model/service/stopping.ts";
 import { stopsByHand } from "../../../model/service/stops-by-hand.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Provenance, Release } from "../../../model/state/release-rows.ts";
@@ -52,7 +53,7 @@ import { roomWarnings } from "../../standby/room-warnings.ts";
 import { volumeWarnings } from "../../volumes/core/warnings.ts";
 import { concerning } from "../core/concerning.ts";
 import { changesSinceDown } from "../core/down.ts";
-import { amendFiles, appendRelease } from "../core/history.ts";
+import { amendFiles, appendRelease, stoppedNames } from "../core/history.ts";
 import { asHook, hooksLast } from "../core/hook-steps.ts";
 import { idleShare, idleStarts } from "../core/idle-replicas.ts";
 import { openNetworksOf } from "../core/open-networks.ts";
@@ -60,10 +61,10 @@ import { releaseProgressOf } from "../core/progress.ts";
 import { guardedAgainstJobs } from "../core/running-jobs.ts";
 import {
   changeLines,
-  comparedAfter,
   isUpdate,
   replacesTasks,
   type Step,
+  shownSpecs,
   stepChanges,
 } from "../core/steps.ts";
 import { idsFrom } from "../derived-ids.ts";
@@ -265,7 +266,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   checkDataIsWhole(live.view, stack);
   if (!isRun) checkDatabasesAreComplete(live.view, deployment.request.Services);
   checkOwners(ctx.view, stack, deployment.request);
-  const { steps, services } = await stepsOf(ctx, deployment);
+  const { steps, services, stopped } = await stepsOf(ctx, deployment);
   // After an automatic rollback, a release is recorded even if nothing changes. By deploying the old
   // version, the user acknowledges the rollback, and `swarmd status` stops reporting it.
   const wasRolledBack = releasesOf(live.view, stack).at(-1)?.state === "rolled back";
@@ -309,12 +310,9 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     origin: "compose up",
     ...provenanceFields(ctx, deployment.provenance),
     services,
+    stopped,
     watched,
-    changes: changesSinceDown(
-      ctx.view,
-      stack,
-      steps.map(step => ({ before: step.before, after: comparedAfter(step) })),
-    ),
+    changes: changesSinceDown(ctx.view, stack, steps.map(shownSpecs)),
     dataBefore: backup === 0 ? undefined : dataBeforeRelease(live.view, stack, backup),
   });
   const outcome = { release: history.number, changes };
@@ -345,7 +343,7 @@ function restartsToRecord({ live, stack, request }: Deployment): Pick<Release, "
 /** Whether the step only starts a service that is stopped or idle, which needs no new release. */
 function isStart(live: OperationContext, { before, after }: Step): boolean {
   if (before === undefined || after === undefined || !sameVersion(before.spec, after)) return false;
-  if (isStopped(before.spec)) return true;
+  if (isStopped(before)) return true;
   return idleShare(live, before) === "all" && !needsRestart(live, before);
 }
 
@@ -371,19 +369,23 @@ function partlyIdle({ live, request }: Deployment, steps: readonly Step[]): read
 
 /** A step as users see it: without credentials, and with network names instead of ids, as in a file. */
 function shownStep({ view }: OperationContext, step: Step): ServiceStep {
-  const [before, after] = [step.before, comparedAfter(step)];
+  const { before, after } = shownSpecs(step);
   const named = (id: string): string => view.table("networks").get(id)?.spec.Name ?? id;
   const shown = (spec: NamedSpec | undefined): NamedSpec | null =>
     spec === undefined ? null : withTargets(withoutAuth(spec), named);
-  const name = (after ?? before?.spec)?.Name ?? "";
-  return { name, before: shown(before?.spec), after: shown(after) };
+  const name = (after ?? before)?.Name ?? "";
+  return { name, before: shown(before), after: shown(after) };
 }
 
-/** The steps of the deployment, and all specs that the stack has after them. */
+/** The steps of the deployment, and the stack's specs and stopped services after them. */
 async function stepsOf(
   ctx: OperationContext,
   deployment: Deployment,
-): Promise<{ readonly steps: readonly Step[]; readonly services: readonly NamedSpec[] }> {
+): Promise<{
+  readonly steps: readonly Step[];
+  readonly services: readonly NamedSpec[];
+  readonly stopped: readonly string[];
+}> {
   const { stack, request, ids } = deployment;
   // Apply each step to a copy of the state before the next is made. A *companion*, a service that runs
   // beside the tasks of a `main` service, must be checked against that service's new spec.
@@ -419,13 +421,14 @@ async function stepsOf(
   }
   // Services that the request leaves out change too, if they share project files with a changed one.
   const leftOut = servicesOfStack(dryRun.view, stack)
-    .map(({ spec }) => spec)
+    .map(apiSpecOf)
     .filter(spec => !deployment.isRun && !names.has(spec.Name));
   const changed = steps.flatMap(({ after }) => after ?? []);
   for (const spec of withSharedFiles(leftOut, changed, request.Remounts)) {
     await concerning(`service ${spec.Name}`, () => addStep(stepFor(dryRun, spec, deployment)));
   }
-  return { steps, services: servicesOfStack(dryRun.view, stack).map(({ spec }) => spec) };
+  const services = servicesOfStack(dryRun.view, stack).map(({ spec }) => spec);
+  return { steps, services, stopped: stoppedNames(dryRun.view, stack) };
 }
 
 /** The step for one service of the request. Null if the service is unchanged. */
@@ -440,23 +443,26 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
   const spec = withExposed(withForceUpdateOf(named, before?.spec), exposed);
   const registryAuth = request.RegistryAuth?.[name] ?? "";
   const args = { spec: withoutReplicaCount(spec), fallbackName: name, registryAuth };
-  const read = (allowed: SentSpec, ref: string | null = null): NamedSpec =>
-    withClosedPorts(view, readSpec(view, allowed, ref));
+  const read = (allowed: SentSpec, ref: string | null = null): Intent<NamedSpec> =>
+    intentOf(withClosedPorts(view, readSpec(view, allowed, ref)));
   const isNew = before === undefined || !isUpdate({ before, after: withMode(view, spec) });
   if (isNew) {
     const { access } = SERVICE_OPERATIONS["service.create"];
-    const after = read(checkOperation(dryRun, access, { ...args, id: "" }));
+    const { spec: after, isStopped } = read(checkOperation(dryRun, access, { ...args, id: "" }));
     return {
       before,
+      isStopped,
       after: withRegistryAuth(after, registryAuth || authForRun(deployment, after)),
     };
   }
   const { id: ref, version } = before;
   const update = { ...args, ref, version, registryAuthFrom: "", rollback: "" };
   const allowed = checkOperation(dryRun, SERVICE_OPERATIONS["service.update"].access, update);
-  const after = withRegistryAuth(read(allowed, ref), allowed.registryAuth || authOf(before.spec));
+  const next = read(allowed, ref);
+  const after = withRegistryAuth(next.spec, allowed.registryAuth || authOf(before.spec));
+  const step = { before, after, isStopped: next.isStopped };
   if (readService(after).isCompose && sameTasks(before.spec, after)) {
-    if (request.Recreate?.includes(name)) return { before, after: recreated(after) };
+    if (request.Recreate?.includes(name)) return { ...step, after: recreated(after) };
     const isIdle = !request.OnlyCreates && idleShare(live, before) === "all";
     if (
       (isIdle && !isFinishedScript(live, before)) ||
@@ -464,13 +470,14 @@ function stepFor(dryRun: OperationContext, sent: NamedSpec, deployment: Deployme
       hasRestartingDependency(view, name, deployment)
     )
       return readService(after).keepsContainer
-        ? { before, after, isRestart: true }
-        : { before, after: recreated(after) };
+        ? { ...step, isRestart: true }
+        : { ...step, after: recreated(after) };
   }
   // STORED(0.3): services of that release lack the label, and get it only with another change.
   const compared = wasExposed === undefined ? withLabel(after, EXPOSE_LABEL, undefined) : after;
-  const isSame = sameService(before.spec, compared) && authOf(after) === authOf(before.spec);
-  return isSame ? null : { before, after };
+  const isSame =
+    sameIntent(before, { ...next, spec: compared }) && authOf(after) === authOf(before.spec);
+  return isSame ? null : step;
 }
 
 /**
@@ -523,8 +530,8 @@ function hasRestartingDependency(
 
 /** Whether docker compose would have containers for the service. A stopped service has them too. */
 function hasContainers(spec: NamedSpec): boolean {
-  const { mode, startedReplicas } = readService(spec);
-  return mode !== "replicated" || startedReplicas > 0;
+  const { mode, replicas } = readService(spec);
+  return mode !== "replicated" || replicas > 0;
 }
 
 /** A companion gets the mode of its main service. */

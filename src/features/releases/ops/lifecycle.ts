@@ -119,10 +119,8 @@ function withTheirCompanions(view: StateView, services: readonly Service[]): rea
 }
 
 function startsStopped({ before, effect, after }: Edit): boolean {
-  const { mode, startedReplicas } = readService(after);
-  return (
-    effect === "start" && isStopped(before.spec) && (mode !== "replicated" || startedReplicas > 0)
-  );
+  const { mode, replicas } = readService(after);
+  return effect === "start" && isStopped(before) && (mode !== "replicated" || replicas > 0);
 }
 
 /**
@@ -137,7 +135,7 @@ function restoreWarnings(
   checkNotRestoring(view, stack);
   if (partialRestoreOf(view, stack) === undefined) return [];
   const problem = `a restore of ${stack} has failed half-way, so its volumes may not fit each other`;
-  const stopped = all.filter(({ spec }) => isStopped(spec));
+  const stopped = all.filter(isStopped);
   if (action !== "scale" && stopped.every(service => chosen.includes(service))) return [problem];
   // Names also reach the services of other files and profiles.
   const names = stopped.map(({ spec }) => unscoped(stack, spec.Name));
@@ -155,7 +153,8 @@ async function checkScales(
 ): Promise<readonly string[]> {
   for (const { before, after } of edits) validateServiceSpec(after, before.spec);
   const dryRun = await dryRunContext(ctx);
-  await dryRun.submit(await checkedChanges(ctx, edits, { ids: idsFrom(id) }));
+  const steps = edits.map(edit => ({ ...edit, isStopped: false }));
+  await dryRun.submit(await checkedChanges(ctx, steps, { ids: idsFrom(id) }));
   const warnings = edits.map(({ before }) => dataWarnings(dryRun, before.id, before.spec));
   return (await Promise.all(warnings)).flat();
 }

@@ -13,7 +13,7 @@ import type { RollbackOutcome } from "../../../model/answers/stack-views.ts";
 import { isLaterCode, releaseCode } from "../../../model/service/code.ts";
 import { keptHostNotes } from "../../../model/service/host-tie.ts";
 import { declaredRole } from "../../../model/service/role.ts";
-import { sameService } from "../../../model/service/spec-equality.ts";
+import { sameIntent } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Provenance, Release } from "../../../model/state/release-rows.ts";
 import { currentOf, lastTargetOf, releasesOf } from "../../../model/state/releases.ts";
@@ -64,7 +64,7 @@ function previousOf({ view, nowMs }: OperationContext, stack: string): Release |
   // The *unproven* specs: those that did not work then, and that are still deployed unchanged.
   const unproven = (outside?.services ?? []).filter(spec => {
     const service = view.serviceByName(spec.Name);
-    return outside?.watched.includes(spec.Name) && service && sameService(service.spec, spec);
+    return outside?.watched.includes(spec.Name) && service && sameIntent(service, { spec });
   });
   // Whether there is an outside change for the rollback to take back. Not every one counts: a new version
   // of an external secret, for example, stays in any case.

@@ -15,6 +15,7 @@ import type {
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { withRegistryAuth } from "../../../model/service/edit-spec.ts";
 import { sameService } from "../../../model/service/spec-equality.ts";
+import { apiSpecOf } from "../../../model/service/stopped-spec.ts";
 import { otherCodeText } from "../../../model/state/data-history.ts";
 import type { Provenance, Release } from "../../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../../model/state/releases.ts";
@@ -157,7 +158,7 @@ function statusOf(
     outdatedTasks: args.withSpecs
       ? services.flatMap(service => outdatedTasksOf(view, service))
       : [],
-    specs: args.withSpecs ? services.map(({ spec }) => withRegistryAuth(spec, "")) : [],
+    specs: args.withSpecs ? services.map(one => withRegistryAuth(apiSpecOf(one), "")) : [],
     removedSpecs: args.withSpecs
       ? removedSpecs(view, args.name).map(spec => withRegistryAuth(spec, ""))
       : [],

@@ -51,10 +51,11 @@ export async function checkLockout(
 
 function sitesToCheck(
   view: StateView,
-  { spec, lockout }: Service,
+  service: Service,
   responses: ResponsesBySite,
 ): readonly string[] {
-  if (isStopped(spec)) return [];
+  const { spec, lockout } = service;
+  if (isStopped(service)) return [];
   // Only a site that has once served visitors is checked. Hosts forget a quiet site, so the records of
   // releases count too.
   const succeeded = releasesOf(view, stackOf(spec.Labels)).flatMap(

@@ -54,7 +54,7 @@ export class PageWatch {
     this.#forgetRemoved();
     for (;;) {
       const service = store.view.table("services").get(id);
-      if (service === undefined || isStopped(service.spec)) return;
+      if (service === undefined || isStopped(service)) return;
       const startedAtMs = lastStartMs(store.view, service);
       const isSettled = await this.#ask(service, health, signal);
       await sleep(clock, POLL_MS, signal);

@@ -3,7 +3,7 @@ import { nodeHostname } from "../../../control/core/lookup.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
 import { figureText, type Period } from "../../../model/node/figures.ts";
 import type { Occurrence } from "../../../model/node/incidents.ts";
-import { changeLine } from "../../../model/service/change-words.ts";
+import { lastChangeLine } from "../../../model/service/change-words.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { Backup } from "../../../model/state/bucket-rows.ts";
 import type { RowEvent } from "../../../model/state/change.ts";
@@ -102,15 +102,13 @@ function ofRelease({
 }
 
 /** A user's change of a single service, outside a release. */
-function ofUpdate(
-  { id, spec, previousSpec, specVersion, author }: Service,
-  view: StateView,
-): Found | null {
+function ofUpdate(service: Service, view: StateView): Found | null {
+  const { id, spec, specVersion, author } = service;
+  const detail = lastChangeLine(service);
   // Skips new services, and changes that no user has made.
-  if (previousSpec === null || author?.specVersion !== specVersion) return null;
+  if (detail === null || author?.specVersion !== specVersion) return null;
   const release = releasesOf(view, stackOf(spec.Labels)).at(-1);
   if (release?.state === "deploying") return null;
-  const detail = changeLine(stackOf(spec.Labels), previousSpec, spec);
   const text = `${spec.Name} was updated by ${author.by}`;
   return { topic: `update/${id}/${specVersion}`, kind: "release", text, detail, owner: spec.Name };
 }

@@ -1,9 +1,9 @@
-import { changeLine } from "../../../model/service/change-words.ts";
+import { lastChangeLine } from "../../../model/service/change-words.ts";
 import { withoutClusterDigests } from "../../../model/service/options/cluster-image.ts";
 import { routeKey } from "../../../model/service/options/host-names.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { completePort } from "../../../model/service/service-port.ts";
-import { isStopped } from "../../../model/service/stopping.ts";
+import { completionsOf, isStopped } from "../../../model/service/stopping.ts";
 import { fixedReplicas } from "../../../model/service/task-counts.ts";
 import type { Disk } from "../../../model/state/disk.ts";
 import type {
@@ -168,16 +168,17 @@ export function feedService(service: Service): FeedService | null {
   const { spec, updateStatus } = service;
   if (service.pendingDelete) return null;
   const settings = readService(spec);
-  const { name, mode, main, image, reservations, labels, completions } = settings;
+  const { name, mode, main, image, reservations, labels } = settings;
   const sites = servedAt(service);
   const author = authorOf(service);
+  const lastChange = lastChangeLine(service);
   return {
     id: service.id,
     name,
     stack: stackOf(labels),
     ...(main === null ? {} : { main }),
     mode,
-    replicas: mode === "replicated-job" ? completions : fixedReplicas(service),
+    replicas: mode === "replicated-job" ? completionsOf(service) : fixedReplicas(service),
     image: withoutClusterDigests(image),
     ports: service.endpoint.ports.map(completePort).map(port => ({
       published: port.PublishedPort,
@@ -186,15 +187,13 @@ export function feedService(service: Service): FeedService | null {
       mode: port.PublishMode,
     })),
     ...(settings.isCompose && { isCompose: true }),
-    ...(isStopped(spec) && { isStopped: true }),
+    ...(isStopped(service) && { isStopped: true }),
     ...(sites.length > 0 && { sites }),
     reservedCpus: reservations.nanoCpus / NANO,
     reservedMemoryBytes: reservations.memoryBytes,
     specVersion: service.specVersion,
     ...(author === null ? {} : { changed: { by: author.by, atMs: author.atMs } }),
-    ...(service.previousSpec && {
-      lastChange: changeLine(stackOf(labels), service.previousSpec, spec),
-    }),
+    ...(lastChange !== null && { lastChange }),
     updatedAtMs: service.updatedAtMs,
     update: updateStatus === null ? null : feedUpdate(service, updateStatus),
     waits: service.startWait?.reason ?? "",

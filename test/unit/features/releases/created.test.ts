@@ -1,5 +1,5 @@
 import t from "tap";
-import { started, stopped } from "../../../../src/model/service/stopping.ts";
+import { started, stopped } from "../../../../src/model/service/stopped-spec.ts";
 import { ProjectCluster, projectSpec } from "../../../support/project-cluster.ts";
 
 /** Services that `compose create` has deployed, and those without their dependencies. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import t from "tap";
 import { errorMessage } from "../../../../src/base/errors.ts";
-import { started, stopped } from "../../../../src/model/service/stopping.ts";
+import { started, stopped } from "../../../../src/model/service/stopped-spec.ts";
 import { NO_TIMEOUT } from "../../../support/eventually.ts";
 import { ProjectCluster, type ServiceForm } from "../../../support/project-cluster.ts";
 import { assertProperty, type ValueOf } from "../../../support/properties.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { started, stopped } from "../../../../src/model/service/stopping.ts";
+import { started, stopped } from "../../../../src/model/service/stopped-spec.ts";
 import { releasesOf } from "../../../../src/model/state/releases.ts";
 import { CLOSED, NO_ANSWER, REDIRECT_LOOP } from "../../../../src/model/state/site-check.ts";
 import { wrongVerdicts } from "../../../sim/sites/good-releases.ts";

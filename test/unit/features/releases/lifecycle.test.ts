@@ -111,7 +111,7 @@ t.test("a running job holds back a stop, a restart and a down", async t => {
     t.match(await refused(shop.operate(action, only("db"))), /job shop_migrate is still running/);
   t.match(await refused(shop.call("stack.down", { name: "shop", request: {} })), /still running/);
   await shop.operate("stop", only("web"), { interruptsJobs: true });
-  t.ok(isStopped(shop.named("web").spec));
+  t.ok(isStopped(shop.named("web")));
 });
 
 t.test("a restart reaches the dependents with restart: true, also without the file", async t => {

@@ -1,6 +1,7 @@
 import t from "tap";
 import { MS_PER_DAY } from "../../../../src/base/units.ts";
 import { servicesOfStack } from "../../../../src/control/core/lookup.ts";
+import { startChanges, stopChanges } from "../../../../src/control/core/services/run-state.ts";
 import { updateServiceChanges } from "../../../../src/control/core/services/service-rows.ts";
 import { newBackup } from "../../../../src/features/backups/core/bucket-view.ts";
 import { pinnedBackups } from "../../../../src/features/backups/core/projects.ts";
@@ -20,7 +21,7 @@ import type {
   LifecycleRequest,
 } from "../../../../src/model/answers/project-plan.ts";
 import { readService } from "../../../../src/model/service/read-service.ts";
-import { started, stopped } from "../../../../src/model/service/stopping.ts";
+import { apiSpecOf, started } from "../../../../src/model/service/stopped-spec.ts";
 import type { Backup } from "../../../../src/model/state/bucket-rows.ts";
 import { BUCKET_ID } from "../../../../src/model/state/bucket-rows.ts";
 import type { Change } from "../../../../src/model/state/change.ts";
@@ -211,7 +212,7 @@ t.test("a plan may be cut after the release, and after each service", async t =>
     const wanted = store.view
       .table("services")
       .unordered()
-      .map(({ spec }) => readService(spec));
+      .map(service => readService(apiSpecOf(service)));
     t.strictSame(
       wanted.filter(({ replicas, isJob }) => !isJob && replicas > 0),
       [],
@@ -421,10 +422,7 @@ t.test("a migration waits for its database when mixed data is accepted", async t
   t.strictSame(shop.pass(10).started, []);
   const moment = { view: shop.store.view, nowMs: shop.clock.nowMs() };
   const db = moment.view.serviceByName("shop_db");
-  if (db)
-    shop.store.put(
-      ...updateServiceChanges(db, { spec: started(db.spec), updateStatus: null }, moment),
-    );
+  if (db) shop.store.put(...startChanges(db, moment));
   t.strictSame(shop.pass(5).started, ["db:1", "migrate:bad"]);
 });
 
@@ -596,8 +594,7 @@ t.test("only a user's consent accepts mixed data, and not a stop or a removal", 
   await shop.release(2);
   const moment = { view: shop.store.view, nowMs: shop.clock.nowMs() };
   for (const one of [...moment.view.table("services").all()]) {
-    const update = { spec: stopped(one.spec), updateStatus: null };
-    if (!readService(one.spec).isJob) shop.store.put(...updateServiceChanges(one, update, moment));
+    if (!readService(one.spec).isJob) shop.store.put(...stopChanges(one, moment));
   }
   await shop.undo();
   const [first, second] = shop.fill().parts;

@@ -48,9 +48,10 @@ export function serviceProblems(view: StateView, nowMs: number): readonly Proble
 }
 
 /** It is only a note, because a script may stop a database for each night's copy. */
-function stoppedByHand(view: StateView, { id, spec }: Service): Finding | null {
+function stoppedByHand(view: StateView, service: Service): Finding | null {
+  const { id, spec } = service;
   const tasks = stopsByHand(view, id);
-  if (tasks.length === 0 || isStopped(spec)) return null;
+  if (tasks.length === 0 || isStopped(service)) return null;
   const stack = stackOf(spec.Labels);
   const command = composeCommand(stack, `start ${unscoped(stack, spec.Name)}`);
   const what = isWhollyStopped(view, id)

@@ -157,8 +157,7 @@ export function mayStillFail(
   nowMs: number,
 ): boolean {
   const service = view.table("services").get(serviceId);
-  if (service === undefined || isStopped(service.spec) || view.table("edge").size === 0)
-    return false;
+  if (service === undefined || isStopped(service) || view.table("edge").size === 0) return false;
   if (siteKeys(view, service.spec).length === 0) return false;
   const visitors = remainingErrors(trafficOf(view, service, traffic));
   const { state } = nextHealth(undefined, { atMs: nowMs, visitors });
@@ -176,9 +175,7 @@ function isFromStop(
   { failures }: SeenTraffic,
   nowMs: number,
 ): boolean {
-  const { previousSpec, updatedAtMs } = service;
-  if (previousSpec === null || !isStopped(previousSpec)) return false;
-  if (nowMs - updatedAtMs >= TRAFFIC_MS) return false;
+  if (!service.wasStopped || nowMs - service.updatedAtMs >= TRAFFIC_MS) return false;
   // Errors are expected for `SETTLING_MS` after a start. `ageMs` is how long ago that time ended.
   const ageMs = nowMs - lastStartMs(view, service) - SETTLING_MS;
   return failures.length > 0 && failures.every(({ agoMs }) => agoMs >= ageMs);
