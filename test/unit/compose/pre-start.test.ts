@@ -121,7 +121,7 @@ t.test("a hook shares what its service says of their data", async t => {
   const labels = { "swarmd.data": "disposable", "swarmd.data.leave": "data" };
   for (const place of [{ labels }, { deploy: { labels } }]) {
     const { hook } = await hookOf(t, { ...place, pre_start: [{ command: "migrate" }] });
-    t.hasStrict(hook, { data: "disposable", leftData: ["data"] });
+    t.strictSame([hook.data, hook.leftData], ["disposable", ["data"]]);
   }
 });
 
