@@ -7,7 +7,6 @@ import {
 } from "../../../model/service/database-servers.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { activeScale } from "../../../model/service/replicas.ts";
-import { nodeTestOf } from "../../../model/service/stopping.ts";
 import type { Node, Service } from "../../../model/state/rows.ts";
 import { stackOf, unscoped } from "../../../model/state/stack-names.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
@@ -133,7 +132,8 @@ export function secondServers(
       // Without `isCertain`, only the mount's target suggests a server: it may be a backup tool.
       const areServers = (own.isCertain && theirs.isCertain) || areCopies(spec, other.spec);
       if (!areServers || !mayRunBeside(view, spec, other)) return false;
-      const suitsOther = nodeTestOf(other);
+      // A stopped service counts too, because its start is not checked.
+      const suitsOther = readService(other.spec).placement.meets;
       return isOneDirectory(view, spec, own) || nodesFor(view, spec).some(suitsOther);
     };
     const others = all.filter(
@@ -143,7 +143,8 @@ export function secondServers(
     );
     const remedy =
       readService(spec).oneOff === null
-        ? "Give each its own volume, or stop the other first. If one of them is not a server, set its command"
+        ? "Give each its own volume, or first remove the other or scale it to 0. " +
+          "If one of them is not a server, set its command"
         : "Use swarmd compose exec, or stop the service first";
     return [
       ...conflictsWithinService(view, spec, own),

@@ -8,6 +8,7 @@ import type { None } from "../../../control/views.ts";
 import { needsOfRestore } from "../../../images/core/needs.ts";
 import { isLimited } from "../../../model/access/projects.ts";
 import type { ProjectRestoreView } from "../../../model/answers/project-data.ts";
+import { isStoppedOnNodes } from "../../../model/service/stopping.ts";
 import type { Change } from "../../../model/state/change.ts";
 import { patchOf } from "../../../model/state/change.ts";
 import { lossBeginsAt, withGap } from "../../../model/state/data-history.ts";
@@ -98,7 +99,8 @@ export async function restoreProject(
   const steps = await checkedSteps(ctx, args, choice);
   const present = servicesOfStack(view, stack).map(({ spec }) => spec);
   const specs = choice.target ? specsToRestore(view, choice.target) : present;
-  if (!isPlan) await requireImages(ctx, needsOfRestore(view, specs), "refuse");
+  const placed = specs.filter(spec => !isStoppedOnNodes(view.serviceByName(spec.Name) ?? { spec }));
+  if (!isPlan) await requireImages(ctx, needsOfRestore(view, placed), "refuse");
   const description = describeRestore(ctx, stack, choice, steps);
   const locks = choice.sources.flatMap(volumesOf).map(name => `volume/${name}` as const);
   return ctx.exclusive([`stack/${stack}`, "volumes", ...locks], async () => {

@@ -389,3 +389,20 @@ t.test("a stopped replica keeps its volume, also if a lower one was scaled away"
   t.equal(state, "in use");
   t.match(await refused(shop.call("volume.remove", { node, name: "spool-3" })), /spool-3/);
 });
+
+t.test("no second database is deployed on the directory of a stopped one", async t => {
+  for (const Mode of [{ Global: {} }, { Replicated: {} }]) {
+    const shop = new Shop();
+    const deploy = (name: string) => {
+      const Mounts = [
+        { Type: "bind", Source: "/srv/pg", Target: "/var/lib/postgresql/data" },
+      ] as const;
+      const TaskTemplate = { ContainerSpec: { Image: "postgres:17", Mounts } };
+      return shop.up({}, { Services: [{ ...projectSpec(name), Mode, TaskTemplate }] });
+    };
+    await deploy("db");
+    await shop.pass(20).operate("stop");
+    shop.pass(10);
+    t.match(await refused(deploy("other")), /second database server.*beside shop_db/);
+  }
+});

@@ -564,6 +564,24 @@ t.test("a missing image is found while the services run", async t => {
   t.strictSame([shop.parts, shop.runs()], [[], V2]);
 });
 
+t.test("the image of a global service that stays stopped is not needed", async t => {
+  const shop = await Shop.deployed();
+  const withAgent = (n: number) => [
+    ...Object.entries(version(n)).map(([name, form]) => projectSpec(name, form)),
+    { ...projectSpec("agent", { image: `agent:${n}` }), Mode: { Global: {} } },
+  ];
+  const options = { name: "shop", isPlan: false, takesOver: false };
+  for (const n of [1, 2]) {
+    const [request, backup] = [{ Services: withAgent(n) }, n === 2 ? shop.backUp() : 0];
+    await shop.call("stack.deploy", { ...options, id: shop.newId(), request, backup });
+    shop.pass(45);
+  }
+  const request = { Services: ["shop_agent"] };
+  await shop.call("stack.operate", { name: "shop", id: shop.newId(), action: "stop", request });
+  shop.pass(10).missing.add("agent:1");
+  await t.resolves(shop.undo());
+});
+
 t.test("a scheduled run delays the stop by two minutes, or until the user's consent", async t => {
   for (const consents of [false, true]) {
     const shop = await Shop.deployed();
