@@ -84,7 +84,8 @@ export function imageOfNewGroup(
   const edits = group.isRestored ? { ...commonEdits, ...restoreEdits } : commonEdits;
   const added: Partial<Record<TableName, RowMeta>> = {
     members: memberRow(founder, nowMs),
-    ...(founderRow === null ? {} : { nodes: founderRow }),
+    // A node that is older than the restore counts as a survivor, whose directories are not restored.
+    ...(founderRow === null ? {} : { nodes: { ...founderRow, createdAtMs: nowMs } }),
   };
   const tables = TABLE_NAMES.map(name => {
     const edit = edits[name] ?? ((row: RowMeta) => row);

@@ -149,6 +149,7 @@ t.test("a new group keeps everything except the members", async t => {
     exactly(["m1", "m2", "w1", "m9"]),
   );
   t.match(fresh.get("nodes")?.[0], { id: "m1", spec: { Role: "worker" } });
+  t.equal(fresh.get("nodes")?.at(-1)?.createdAtMs, 3_000, "a new founder is no survivor");
 });
 
 t.test("a restored state has the address and the keys that it was read with", async t => {
