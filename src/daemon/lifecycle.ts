@@ -331,8 +331,10 @@ export class Lifecycle implements NodeLifecycle {
           await running.becameReady(signal);
           return true;
         } catch (error) {
+          // The manager that has admitted the node may be the cause, so those that it has named help.
+          const known = this.#running?.node.state.managers ?? [];
           await this.#stopNode();
-          await undoJoin(managers, identity, this.#deps);
+          await undoJoin([...managers, ...known], identity, this.#deps);
           throw error;
         }
       });

@@ -60,12 +60,16 @@ export class Membership {
       // An attempt without an answer may have succeeded.
       return code === 0 || stderr.includes("already part of a swarm");
     });
+    const info = await host.swarmd(["info", "--json"]);
+    node.id = /"NodeID": ?"(\w+)"/.exec(info)?.[1] ?? "";
     await this.#until(`${host.name} is ready`, async via => {
       const nodes = await listAll<NodeAnswer>(via, "/nodes");
-      const own = nodes.find(({ Description }) => Description?.Hostname === host.name);
-      if (own?.Status?.State !== "ready") return false;
-      node.id = own.ID;
-      return true;
+      // An attempt that has failed without reaching a leader again leaves its node in the list.
+      const left = nodes.filter(
+        one => one.Description?.Hostname === host.name && one.ID !== node.id,
+      );
+      for (const { ID } of left) await call(via, "DELETE", `/nodes/${ID}?force=1`);
+      return left.length === 0 && nodes.find(({ ID }) => ID === node.id)?.Status?.State === "ready";
     });
     node.availability = "active";
     node.busy = false;
