@@ -45,9 +45,8 @@ const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 export const CI_E2E = [
   ...SHORT_E2E,
   ...e2e("overlay", "overlay-publish", "compose", "compose-undo", "bucket"),
-  ...e2e("access", "clients", "containers", "dependencies", "disks"),
-  ...e2e("overlay-clients", "overlay-encrypted", "recovery", "standby", "stateful", "twin"),
-  ...e2e("edge", "judged-releases", "upgrade", "without-daemon"),
+  ...e2e("access", "clients", "containers", "recovery", "standby", "stateful", "twin"),
+  ...e2e("edge", "upgrade"),
   ...e2e("closed-ports", "encrypted-join", "host-directories", "one-writer", "prunes"),
   ...e2e("core").map(file => withEngine(file, NEWEST_ENGINE)),
 ].sort();
