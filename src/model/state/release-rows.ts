@@ -78,6 +78,8 @@ export interface Release extends RowMeta {
   readonly failure?: ReleaseFailure;
   /** Set when the release fails, if its automatic rollback needs images or networks. */
   readonly wayBack?: WayBack;
+  /** It counts only while the release is deploying. Read it with `openSwitchOf`. */
+  readonly switch?: Switch | null;
   readonly sites?: ReleaseSites;
   /** The requests to its sites while it was the current one, and the errors among them. */
   readonly traffic?: { readonly requests: number; readonly errors: number };
@@ -94,6 +96,13 @@ export interface Release extends RowMeta {
   readonly isRepetition?: true;
   /** Set for the origin `compose down`. */
   readonly down?: Down;
+}
+
+/** Services whose old tasks stay beside the new ones until the release ends (docs/design/switch.md). */
+export interface Switch {
+  readonly services: readonly string[];
+  /** The tasks that get the traffic. `ending`: the new ones have passed, and the old ones stop. */
+  readonly serves: "old" | "new" | "ending";
 }
 
 /** The names are relative to the project's directory, so they are the same in each checkout. */

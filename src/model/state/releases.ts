@@ -1,5 +1,5 @@
 import type { NamedSpec } from "../api/service-spec.ts";
-import type { DataBefore, Down, Release, ReleaseFields } from "./release-rows.ts";
+import type { DataBefore, Down, Release, ReleaseFields, Switch } from "./release-rows.ts";
 import type { StateView } from "./view.ts";
 
 /**
@@ -22,6 +22,10 @@ export function currentOf(releases: readonly Release[]): Release | undefined {
   const last = releases.at(-1);
   if (last?.state !== "rolled back") return last;
   return releases.find(({ number }) => number === last.returnsTo);
+}
+
+export function openSwitchOf(release: Release | undefined): Switch | null {
+  return (release?.state === "deploying" && release.switch) || null;
 }
 
 export function isUndo({ restored, origin }: ReleaseFields): boolean {

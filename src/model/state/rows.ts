@@ -613,6 +613,11 @@ export interface Task extends RowMeta {
    * not.
    */
   readonly ejection?: string;
+  /**
+   * Set while the other version of the service has the traffic (docs/design/switch.md). The task gets
+   * connections only from its own side, or if no other task serves. Absent: false.
+   */
+  readonly isSpare?: boolean;
   /** Whether the task has the identity of its slot (stateful.ts). */
   readonly stateful?: true;
   /** Names of the volumes that the slot already had on this node. Absent: none. */

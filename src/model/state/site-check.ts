@@ -19,6 +19,8 @@ export interface SiteCheck {
   readonly protocol: HostProtocol;
   /** The paths below this route that belong to other routes. A redirect to one of them leaves this task. */
   readonly otherPaths?: readonly string[];
+  /** Set if the page must not be closed (`isClosure`), because the old version still serves it. */
+  readonly mustStayOpen?: true;
 }
 
 /**
@@ -78,6 +80,14 @@ export function isSuccessStatus(status: number): boolean {
 /** Whether the status is 4xx. That counts as working, because a release may close a page on purpose. */
 function isRefusal(status: number): boolean {
   return status >= 400 && status < 500;
+}
+
+/**
+ * Whether the status closes a page that gave 2xx: any 4xx, except a request for a password and a rate
+ * limit, which the checks themselves may have reached.
+ */
+export function isClosure(status: number): boolean {
+  return isRefusal(status) && status !== 401 && status !== 429;
 }
 
 /** Whether the status is a server error: 5xx except for 501 and 505, which clients cause. */

@@ -39,10 +39,12 @@ export async function judgeRelease(
     if (release === undefined || !awaitsJudgement(store.view, release)) return;
     const { stack, sites: before } = release;
     // The first check stores its result in `sites`, so `before` is undefined until then. The second check
-    // waits until the services work, and no restore is stopping them.
+    // waits until the old tasks are gone, the services work, and no restore is stopping them.
     const awaitsServices =
       before &&
-      (stopsServices(store.view, stack) || !isWorking(store.view, release, clock.nowMs()));
+      (release.switch ||
+        stopsServices(store.view, stack) ||
+        !isWorking(store.view, release, clock.nowMs()));
     if (awaitsServices) {
       await sleep(clock, POLL_MS, signal);
       continue;
