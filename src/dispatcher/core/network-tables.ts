@@ -457,6 +457,7 @@ function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
       Boolean(task.ejection) &&
       isServing(view, task) &&
       view.table("networks").get(networkId)?.spec.Ingress;
+    const standsBack = isEjected || (task.isSpare === true && isServing(view, task));
     return {
       id: overlayItemId(networkId, task.id),
       networkId,
@@ -469,9 +470,9 @@ function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
       ...own,
       ...(mac !== undefined && { mac }),
       ...(readService(spec).isInternal && { isInternal: true }),
-      serving: isAlive && isServing(view, task) && !isEjected,
+      serving: isAlive && isServing(view, task) && !standsBack,
       ...(isShuttingDown(view, task) && { ending: true }),
-      ...(isAlive && (isEjected || isLastResort(view, task)) && { lastResort: true }),
+      ...(isAlive && (standsBack || isLastResort(view, task)) && { lastResort: true }),
       ...(wait !== null && { wait }),
     };
   });

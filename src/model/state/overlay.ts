@@ -194,8 +194,8 @@ export interface OverlayEndpoint {
   /** The task shuts down: it still runs, but gets no new connections. */
   readonly ending?: true;
   /**
-   * The task has started but is not healthy. It gets connections only while its service has no serving
-   * task.
+   * The task has started but is not healthy, or it is spare. It gets connections only while its service has
+   * no serving task.
    */
   readonly lastResort?: true;
   /** The ports of the task's predecessor on which it does not listen yet. New connections to them wait. */

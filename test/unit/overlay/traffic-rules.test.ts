@@ -100,3 +100,18 @@ t.test("a task whose process has exited keeps its route, but is not a backend", 
   tables.reset(cluster({}, { status: aStatus("running", { hasExited: true }) }));
   t.match(tables.summaryOf("sealed"), { endpoints: 2, serving: 1 });
 });
+
+t.test("a spare task is only a last resort, and not even that once it must stop", async t => {
+  const endpointOf = (task: Partial<Task>) => {
+    const tables = new NetworkTables();
+    tables.reset(cluster({}, task));
+    const items = tables.everythingOf("sealed").flatMap(c => ("item" in c ? c.item : []));
+    return items.find(({ id }) => id === "sealed/n1");
+  };
+  t.hasStrict(endpointOf({ isSpare: true }), { serving: false, lastResort: true });
+  t.hasStrict(endpointOf({ isSpare: false }), { serving: true, lastResort: undefined });
+  t.hasStrict(endpointOf({ isSpare: true, desiredState: "shutdown" }), {
+    serving: false,
+    lastResort: undefined,
+  });
+});
