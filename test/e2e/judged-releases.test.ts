@@ -91,8 +91,8 @@ t.test(
     });
 
     t.match(await site.up({ status: 400, search: 400 }), {
-      code: 0,
-      stdout: /shop.test answers with 400, unlike before the release/,
+      code: 1,
+      stderr: /shop.test answers with 400, unlike before the release/,
     });
     await site.visited(250, () => says("shop_web serves almost none of its visitors"));
     t.match(await site.up({ status: 400, search: 400 }), {

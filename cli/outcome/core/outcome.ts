@@ -1,7 +1,7 @@
 import { MS_PER_MINUTE } from "../../../src/base/units.ts";
 import type { ServiceCondition, ServiceReport } from "../../../src/model/answers/service-report.ts";
 import { CONSEQUENCES } from "../../../src/model/sites/consequences.ts";
-import { NOT_FOUND_ADVICE } from "../../../src/model/state/site-check.ts";
+import { CLOSURE_ADVICE } from "../../../src/model/state/site-check.ts";
 import { type History, hasAllTasks, type ServiceHistory } from "./history.ts";
 import {
   type Finding,
@@ -60,7 +60,7 @@ export function outcomeOf(operation: Operation, seen: Observation, history: Hist
       code: "site-broken",
       service: report.service,
       text: (isOfVisitors && report.visitorErrors) || report.text,
-      ...(state === "degraded" && { advice: NOT_FOUND_ADVICE }),
+      ...(state === "degraded" && { advice: CLOSURE_ADVICE }),
     };
   });
   return { ...(decisive(sites) ?? { state: "succeeded", code: "working" }), services, sites };

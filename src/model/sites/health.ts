@@ -1,4 +1,4 @@
-import { isRedirect, NOT_FOUND, type SiteCondition } from "../state/site-check.ts";
+import { isClosure, isRedirect, type SiteCondition } from "../state/site-check.ts";
 import { ERRORS_AWAITED_MS, LASTING_ERRORS_MS, PAUSE_MS, RETURN_MS } from "./thresholds.ts";
 import type { VisitorErrors } from "./visitor-errors.ts";
 
@@ -16,7 +16,7 @@ export type SiteState =
   | "healthy"
   /** It does not work, and still has time to recover. */
   | "starting"
-  /** It answers, but fails a part of its visitors, or its checked page is gone. */
+  /** It answers, but fails a part of its visitors, or its checked page is closed. */
   | "degraded"
   | "broken"
   /** It may not work, but the change is not blamed: a host has not replied, or the evidence is too thin. */
@@ -112,21 +112,21 @@ function haveLasted(errors: ErrorRun | null): boolean {
   return errors !== null && errors.lastMs - errors.firstMs >= LASTING_ERRORS_MS;
 }
 
-/** Whether the check got an error or a new 404 that nothing else explains. */
+/** Whether the check got an error or a new closure that nothing else explains. */
 function showsError(check: Check): boolean {
-  return (check.condition === "error" || isPageGone(check)) && !check.isDisturbed;
+  return (check.condition === "error" || isPageClosed(check)) && !check.isDisturbed;
 }
 
-function isPageGone({ status, baseline }: Check): boolean {
-  return status === NOT_FOUND && baseline === "succeeded";
+function isPageClosed({ status, baseline }: Check): boolean {
+  return status !== undefined && isClosure(status) && baseline === "succeeded";
 }
 
 /** Judges the site by the check alone. `waitedMs` is the time since its deadline began to run. */
 function judgeCheck(check: Check, errors: ErrorRun | null, waitedMs: number): Judgement {
   const { condition, status, baseline } = check;
   const areErrorsProven = check.isConfirmed === true || haveLasted(errors);
-  if (isPageGone(check)) {
-    // Some application servers give 404 until their application has started.
+  if (isPageClosed(check)) {
+    // Some application servers give 403 or 404 until their application has started.
     if (areErrorsProven) return "degraded";
     return check.isDisturbed && waitedMs >= check.deadlineMs ? "unknown" : "starting";
   }

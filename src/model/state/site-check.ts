@@ -46,9 +46,9 @@ export const BAD_REQUEST = 400;
 
 export const NOT_FOUND = 404;
 
-/** For the message about a checked page that has turned from 2xx to 404. */
-export const NOT_FOUND_ADVICE =
-  "If the page is gone on purpose, name another one in the label swarmd.host.check";
+/** For the message about a checked page that has turned from 2xx to a closure (`isClosure`). */
+export const CLOSURE_ADVICE =
+  'If the page is closed on purpose, set the label swarmd.host.check to another page, or to "off"';
 
 /** What a task has answered to a check. */
 export interface SiteAnswer {
@@ -136,7 +136,7 @@ export function answerText(
 
 /**
  * A site that used to work, and now returns `status`: 400 or a redirect loop for nearly all visitors,
- * or 404 for the checked page.
+ * or a closure (`isClosure`) for the checked page.
  */
 export interface Lockout {
   readonly site: string;
@@ -172,7 +172,7 @@ export interface ReleaseSites {
   readonly failure?: { readonly service: string; readonly reason: string };
   /** Set if a site has become worse. The user's command then fails, but the release is not rolled back. */
   readonly blame?: Blame;
-  /** The sites that gave 2xx before the release, and now redirect elsewhere or give a 4xx. */
+  /** The sites that gave 2xx before the release, and now redirect elsewhere, or give 401 or 429. */
   readonly turnedAway?: readonly { readonly service: string; readonly reason: string }[];
 }
 

@@ -95,38 +95,45 @@ t.test("a site only gets a warning if nothing shows that the operation has broke
   );
 });
 
-t.test("a page that turns from 2xx to 404 fails a command, and other new answers warn", async t => {
-  const giving = (status: number, more: Partial<SiteReport> = {}): Reports => {
-    const { services, sites = [] } = shop(conditionOf(status));
-    return { services, sites: sites.map(site => ({ ...site, status, ...more })) };
-  };
-  const end = (before: number, at: (second: number) => Reports) =>
-    endOf("start", at, giving(before));
-  t.equal(
-    end(200, () => giving(404)),
-    "55 s: failed, site-broken",
-  );
-  t.equal(
-    end(200, s => giving(s < 40 ? 404 : 200)),
-    "40 s: succeeded, working",
-  );
-  t.equal(
-    end(404, () => giving(404)),
-    "0 s: succeeded, working",
-  );
-  t.equal(
-    end(200, () => giving(307)),
-    "0 s: succeeded, with a warning",
-  );
-  t.equal(
-    end(307, () => giving(307)),
-    "0 s: succeeded, working",
-  );
-  t.equal(
-    end(200, () => giving(200, { visitorErrors: "errors" })),
-    "0 s: succeeded, with a warning",
-  );
-});
+t.test(
+  "a page that turns from 2xx to 403 or 404 fails a command, and other new answers warn",
+  async t => {
+    const giving = (status: number, more: Partial<SiteReport> = {}): Reports => {
+      const { services, sites = [] } = shop(conditionOf(status));
+      return { services, sites: sites.map(site => ({ ...site, status, ...more })) };
+    };
+    const end = (before: number, at: (second: number) => Reports) =>
+      endOf("start", at, giving(before));
+    t.equal(
+      end(200, () => giving(404)),
+      "55 s: failed, site-broken",
+    );
+    t.equal(
+      end(200, () => giving(403)),
+      "55 s: failed, site-broken",
+    );
+    t.equal(
+      end(200, s => giving(s < 40 ? 404 : 200)),
+      "40 s: succeeded, working",
+    );
+    t.equal(
+      end(404, () => giving(404)),
+      "0 s: succeeded, working",
+    );
+    t.equal(
+      end(200, () => giving(307)),
+      "0 s: succeeded, with a warning",
+    );
+    t.equal(
+      end(307, () => giving(307)),
+      "0 s: succeeded, working",
+    );
+    t.equal(
+      end(200, () => giving(200, { visitorErrors: "errors" })),
+      "0 s: succeeded, with a warning",
+    );
+  },
+);
 
 t.test("a crash loop counts when the other services have started", async t => {
   const looping = (s: number): ServiceReport =>

@@ -92,8 +92,8 @@ function releaseFinding(
 }
 
 /**
- * Reports that a site has answered with redirects or refusals since the release. This is only a note,
- * because the site may have been moved or closed on purpose.
+ * Reports that a site has answered with redirects, 401 or 429 since the release. This is only a note,
+ * because the site may have been moved or protected on purpose.
  */
 function turnedAwayFinding(view: StateView, release: Release): Omit<Finding, "kind"> | null {
   const { stack, number, sites: { turnedAway = [] } = {} } = release;

@@ -8,8 +8,8 @@ import type { Service } from "../../../model/state/rows.ts";
 import {
   conditionOf,
   isAnswer,
+  isClosure,
   isSuccessStatus,
-  NOT_FOUND,
 } from "../../../model/state/site-check.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { isDisturbed, lastStartMs } from "../../edge/core/disturbance.ts";
@@ -20,14 +20,15 @@ const POLL_MS = 3_000;
 interface Page {
   readonly service: string;
   readonly stack: string;
-  /** Whether its last answer other than 404 was 2xx. */
+  readonly path: string;
+  /** Whether its last answer other than a closure was 2xx. */
   readonly hasSucceeded: boolean;
 }
 
 /**
- * Notices when the page that swarmd checks for a site turns from 2xx to 404, as when an application server
- * runs but its application has not started. Any command or reboot can cause that, so `watchSites` calls
- * `check` after each start of a task. The result is stored as the service's `lockout`.
+ * Notices when the page that swarmd checks for a site turns from 2xx to a closure (`isClosure`), as when an
+ * application server runs but its application has not started. Any command or reboot can cause that, so
+ * `watchSites` calls `check` after each start of a task. The result is stored as the service's `lockout`.
  */
 export class PageWatch {
   readonly #deps: SitesDeps;
@@ -76,7 +77,9 @@ export class PageWatch {
     const answers = await askService(this.#deps, service, () => true, signal);
     let isSettled = answers !== null;
     for (const { check, status } of answers ?? []) {
-      const { site } = check;
+      const { site, path } = check;
+      // The label names another page now, and the answers of the earlier one say nothing about it.
+      if (this.#pages.get(site)?.path !== path) this.#pages.delete(site);
       const next = nextHealth(health.get(site), {
         atMs: clock.monoMs(),
         check: {
@@ -90,10 +93,10 @@ export class PageWatch {
       });
       health.set(site, next);
       isSettled &&= next.state !== "starting";
-      if (isAnswer(status) && status !== NOT_FOUND)
-        this.#pages.set(site, { ...owner, hasSucceeded: isSuccessStatus(status) });
+      if (isAnswer(status) && !isClosure(status))
+        this.#pages.set(site, { ...owner, path, hasSucceeded: isSuccessStatus(status) });
       const present = store.view.table("services").get(id);
-      // `degraded` is the page that has turned to 404. An existing lockout is not replaced.
+      // `degraded` is the page that has been closed. An existing lockout is not replaced.
       if (next.state !== "degraded" || present === undefined || present.lockout) continue;
       const fields = { lockout: { site, status } };
       await store.submit([{ op: "patch", table: "services", id, fields }], signal);

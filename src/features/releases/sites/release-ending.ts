@@ -19,11 +19,11 @@ import type { Release } from "../../../model/state/release-rows.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import {
   answerText,
+  CLOSURE_ADVICE,
   conditionOf,
   isAnswer,
+  isClosure,
   NO_ANSWER,
-  NOT_FOUND,
-  NOT_FOUND_ADVICE,
   type ReleaseSites,
   showsLockout,
 } from "../../../model/state/site-check.ts";
@@ -217,8 +217,10 @@ function withFindings(
   const awaited = overdue ?? first("wait");
   if (awaited) return { ...sites, notes: [awaited.reason], ...(overdue && { overdue }) };
   const notes = findings.map(({ reason }) => reason);
-  const isGone = findings.some(({ effect, status }) => effect === "blame" && status === NOT_FOUND);
-  // A warning about a site that answers means a new redirect, or a new refusal such as 403.
+  const isClosed = findings.some(
+    ({ effect, status = NO_ANSWER }) => effect === "blame" && isClosure(status),
+  );
+  // A warning about a site that answers means a new redirect, or a new 401 or 429.
   const turnedAway = findings
     .filter(({ effect, status = NO_ANSWER }) => effect === "warn" && isAnswer(status))
     .map(({ service, reason }) => ({ service, reason }));
@@ -226,7 +228,7 @@ function withFindings(
     ...sites,
     isOpen: false,
     notes,
-    ...(blame && { blame: { ...blame, ...(isGone && { advice: NOT_FOUND_ADVICE }) } }),
+    ...(blame && { blame: { ...blame, ...(isClosed && { advice: CLOSURE_ADVICE }) } }),
     ...(turnedAway.length > 0 && { turnedAway }),
   };
 }

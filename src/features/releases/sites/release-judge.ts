@@ -1,10 +1,14 @@
 import { sleep } from "../../../base/clock.ts";
-import { siteKeys } from "../../../model/service/site-checks.ts";
+import { siteChecks, siteKeys } from "../../../model/service/site-checks.ts";
 import { siteRetryMs } from "../../../model/sites/thresholds.ts";
 import { knownShare } from "../../../model/sites/visitor-errors.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import { currentOf, fallbackOf, lastDownOf, releasesOf } from "../../../model/state/releases.ts";
-import { isAnswer, isSuccessStatus, type ReleaseSites } from "../../../model/state/site-check.ts";
+import {
+  isSuccessStatus,
+  type ReleaseSites,
+  type SiteCheck,
+} from "../../../model/state/site-check.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { stopsServices } from "../../../model/volumes/project-restores.ts";
 import { isWorking } from "../core/release-planner.ts";
@@ -83,26 +87,29 @@ async function askBaseline(
     // release.
     return [spec.Name, seen === null ? 1 : knownShare(seen)];
   });
-  const sitesWith = (isCounted: (status: number) => boolean): readonly string[] =>
-    all.flatMap(({ service, answers }) =>
-      answeredSites(
-        deps.store.view,
-        service,
-        answers.filter(({ status }) => isCounted(status)),
-      ),
+  const { view } = deps.store;
+  const answering = all.flatMap(({ service, answers }) => answeredSites(view, service, answers));
+  // Old tasks are asked for the page of their own version. If the release names another page, their 2xx
+  // does not show that this page was open.
+  const succeeding = all.flatMap(({ service, answers }) => {
+    const isStillChecked = ({ site, path }: SiteCheck): boolean =>
+      siteChecks(view, service.spec, [site]).some(check => check.path === path);
+    const open = answers.filter(
+      ({ check, status }) => isSuccessStatus(status) && isStillChecked(check),
     );
+    return answeredSites(view, service, open);
+  });
   // A release that has replaced an unfinished release is compared with the state before both.
-  const releases = releasesOf(deps.store.view, release.stack);
+  const releases = releasesOf(view, release.stack);
   const replaced = releases.at(-2);
   const inherited = replaced?.state === "replaced" ? replaced.sites : undefined;
-  const answered = inherited?.answered ?? answeredBeforeDown(deps.store.view, releases);
+  const answered = inherited?.answered ?? answeredBeforeDown(view, releases);
   const succeeded = inherited?.succeeded ?? [];
-  const answering = sitesWith(isAnswer);
   // Sites that give no answer now, but whose last known answer was 2xx.
   const earlier = lastSucceeded(deps, release).filter(site => !answering.includes(site));
   return {
     answered: [...new Set([...answered, ...answering])],
-    succeeded: [...new Set([...succeeded, ...earlier, ...sitesWith(isSuccessStatus)])],
+    succeeded: [...new Set([...succeeded, ...earlier, ...succeeding])],
     errorShares: Object.fromEntries(shares),
     isOpen: true,
   };

@@ -17,8 +17,8 @@ import {
   answerText,
   conditionOf,
   isAnswer,
+  isClosure,
   NO_ANSWER,
-  NOT_FOUND,
   showsLockout,
 } from "../../../model/state/site-check.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
@@ -67,7 +67,7 @@ async function withVisitorErrors(
   const { view, nowMs, signal } = ctx;
   // Read the latest traffic only if all sites answer. The command polls while a site fails, and
   // frequent readings would hide how long errors last.
-  const bySite = reports.every(({ status = NO_ANSWER }) => isAnswer(status) && status !== NOT_FOUND)
+  const bySite = reports.every(({ status = NO_ANSWER }) => isAnswer(status) && !isClosure(status))
     ? (await askLatestTraffic(view, askerOf(ctx), signal)).bySite
     : await askTraffic(view, askerOf(ctx), signal);
   return [...Map.groupBy(reports, report => report.service)].flatMap(

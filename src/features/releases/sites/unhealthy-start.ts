@@ -3,7 +3,7 @@ import { siteChecks } from "../../../model/service/site-checks.ts";
 import { CONSEQUENCES } from "../../../model/sites/consequences.ts";
 import { nextHealth, type SiteHealth } from "../../../model/sites/health.ts";
 import type { Task } from "../../../model/state/rows.ts";
-import { answerText, conditionOf } from "../../../model/state/site-check.ts";
+import { answerText, conditionOf, NOT_FOUND } from "../../../model/state/site-check.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { mayExcuseUnhealthy } from "../../../orchestrator/core/migrations.ts";
 import { askTask, canBeAsked } from "./answers.ts";
@@ -54,8 +54,9 @@ async function findingOf(
       check: {
         condition: conditionOf(status),
         status,
-        // How the site behaved before this task: with 2xx, or with any answer.
-        baseline: hasSucceeded ? "succeeded" : "answered",
+        // Of the closures, only 404 suggests an application that has failed to start. The others may be
+        // intended, and a failed update would reopen the site.
+        baseline: hasSucceeded && status === NOT_FOUND ? "succeeded" : "answered",
         deadlineMs: Number.POSITIVE_INFINITY,
         // Once the task has been given time to migrate, errors need confirming: they may come from a
         // start that the health check has not seen yet.

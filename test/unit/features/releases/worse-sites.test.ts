@@ -5,12 +5,16 @@ import { exactly } from "../../../support/exactly.ts";
 
 /** A site that still answers can be worse than before. Each rule has a healthy site that looks the same. */
 
-const GONE = { text: "The checked page of shop_web is gone", detail: /404.*swarmd\.host\.check/ };
+const GONE = {
+  text: "The checked page of shop_web is closed",
+  detail: /40[34].*swarmd\.host\.check/,
+};
 
 async function shop(): Promise<SiteWorld> {
   const world = await SiteWorld.start();
   world.programs
     .set("app:404", ({ path }) => (path === "/health" ? 200 : 404))
+    .set("app:403", ({ path }) => (path === "/health" ? 200 : 403))
     .set("app:307", () => 307)
     .set("app:search", ({ path }) => (path === "/search" ? 500 : 200));
   await world.deploy({});
@@ -30,28 +34,57 @@ function visitAll(world: SiteWorld, ...paths: string[]): void {
   };
 }
 
-t.test("a checked page that turns to 404 is blamed on the release, which stays", async t => {
-  for (const wayOut of [
-    (world: SiteWorld) => world.rollBack(1),
-    (world: SiteWorld) => release(world, "app:404", { "swarmd.host.check": "/health" }),
-    (world: SiteWorld) => release(world, "app:404", { "swarmd.host.check": "off" }),
-  ]) {
+t.test("a checked page that is closed is blamed on the release, which stays", async t => {
+  for (const [status, check] of [
+    [404],
+    [404, "/health"],
+    [403, "/health"],
+    [403, "off"],
+  ] as const) {
     const world = await shop();
-    await release(world, "app:404");
+    await release(world, `app:${status}`);
     t.match(world.release, {
       state: "deployed",
       sites: {
-        blame: { reason: /answers with 404, unlike before/, advice: /swarmd\.host\.check/ },
+        blame: { reason: `answers with ${status}, unlike before`, advice: /swarmd\.host\.check/ },
       },
     });
     t.match(await world.problems(), exactly([GONE]));
     world.elect();
     await world.run(600);
     t.match(await world.problems(), exactly([GONE]), "it lasts without visitors");
-    await wayOut(world);
+    await (check
+      ? release(world, `app:${status}`, { "swarmd.host.check": check })
+      : world.rollBack(1));
     await world.run(90);
     t.strictSame([await world.problems(), world.release?.sites?.blame], [[], undefined]);
   }
+});
+
+t.test("a closure stays accepted when the label is removed again", async t => {
+  for (const check of ["/health", "off"]) {
+    for (const image of ["app:403", "app:closed"]) {
+      const world = await shop();
+      world.programs.set("app:closed", () => 403);
+      await release(world, "app:403", { "swarmd.host.check": check });
+      await world.run(10);
+      await release(world, image);
+      await world.run(90);
+      t.strictSame(
+        [world.release?.sites?.notes, await world.problems()],
+        [[], []],
+        `${check}, ${image}`,
+      );
+    }
+  }
+});
+
+t.test("the rollback of a later release leaves a closed site closed", async t => {
+  const world = await shop();
+  world.programs.set("app:500", () => 500);
+  await release(world, "app:403");
+  await release(world, "app:500");
+  t.match(world.release, { state: "rolled back", returnsTo: 2 });
 });
 
 t.test("later commands hear of a page that is gone, until it is back", async t => {
@@ -98,13 +131,13 @@ t.test("a page that is gone after a new task of its backend is a problem too", a
   t.match(await world.problems(), exactly([GONE]));
 });
 
-t.test("a new refusal is a note", async t => {
+t.test("a new request for a password is a note", async t => {
   const world = await shop();
-  world.programs.set("app:403", () => 403);
-  await release(world, "app:403");
+  world.programs.set("app:401", () => 401);
+  await release(world, "app:401");
   t.match(
     await world.problems(["release"]),
-    exactly([{ level: "note", detail: /answers with 403/ }]),
+    exactly([{ level: "note", detail: /answers with 401/ }]),
   );
 });
 

@@ -6,9 +6,9 @@ import {
 } from "../../../../model/sites/thresholds.ts";
 import {
   BAD_REQUEST,
+  isClosure,
   isErrorStatus,
   NO_ANSWER,
-  NOT_FOUND,
   REDIRECT_LOOP,
 } from "../../../../model/state/site-check.ts";
 
@@ -41,9 +41,9 @@ export function lockoutStatus(
   // With too few visitors to tell, the previous result stands.
   const isLockedOut = suspicion ?? known !== null;
   if (checked === BAD_REQUEST || checked === REDIRECT_LOOP) return isLockedOut ? checked : null;
-  // A known lockout lasts if the site now gives no answer, 404 or a server error.
+  // A known lockout lasts if the site now gives no answer, a closure or a server error.
   if (checked === NO_ANSWER) return known;
-  if (checked === NOT_FOUND && known !== null) return checked;
+  if (checked !== null && isClosure(checked) && known !== null) return checked;
   if (checked !== null && isErrorStatus(checked)) return known === null ? null : checked;
   // swarmd's own request is served, or the site has no check. Then only 400 for many clients is proof.
   const refusesMany = hosts.some(

@@ -30,8 +30,8 @@ import { isServing } from "../../../../model/state/serving.ts";
 import {
   answerText,
   BAD_REQUEST,
-  NOT_FOUND,
-  NOT_FOUND_ADVICE,
+  CLOSURE_ADVICE,
+  isClosure,
   REDIRECT_LOOP,
 } from "../../../../model/state/site-check.ts";
 import { stackOf } from "../../../../model/state/stack-names.ts";
@@ -51,8 +51,8 @@ import { type Suspect, suspectFor, undoNotes } from "../../../releases/core/prob
 /**
  * The problems of *sites*, the host names that the reverse proxy routes to services. There are five
  * causes: an *outage* in which no task runs, a fault of the site itself, an *ejected* replica that fails its
- * checks and gets no traffic, a *lockout* in which nearly all visitors get 400, 404 or an endless redirect,
- * and server errors.
+ * checks and gets no traffic, a *lockout* in which the checked page is closed or nearly all visitors get 400
+ * or an endless redirect, and server errors.
  */
 
 /** One problem for each service and cause, however many host names it has. */
@@ -255,7 +255,6 @@ function ejectionProblems(view: StateView, { id, spec }: Service): readonly Prob
 
 const LOCKOUT_ADVICE: Readonly<Record<number, string>> = {
   [BAD_REQUEST]: ". Check that the program accepts this host name",
-  [NOT_FOUND]: `. ${NOT_FOUND_ADVICE}`,
   [REDIRECT_LOOP]: ". Check that X-Forwarded-Proto reaches the program",
 };
 
@@ -268,17 +267,19 @@ function lockoutProblems(
   open: readonly SiteView[],
 ): readonly Problem[] {
   if (!lockout || !open.some(site => routeKey(site) === lockout.site)) return [];
-  const isPageGone = lockout.status === NOT_FOUND;
-  const { status: level, receivers: kind } = CONSEQUENCES[isPageGone ? "degraded" : "broken"];
+  // 400 is a closure too, but usually comes from a setting that concerns all pages.
+  const isPageClosed = isClosure(lockout.status) && lockout.status !== BAD_REQUEST;
+  const advice = isPageClosed ? `. ${CLOSURE_ADVICE}` : (LOCKOUT_ADVICE[lockout.status] ?? "");
+  const { status: level, receivers: kind } = CONSEQUENCES[isPageClosed ? "degraded" : "broken"];
   return [
     {
       key: `errors/${id}`,
       kind,
       level,
-      text: isPageGone
-        ? `The checked page of ${spec.Name} is gone`
+      text: isPageClosed
+        ? `The checked page of ${spec.Name} is closed`
         : `${spec.Name} serves almost none of its visitors`,
-      detail: `${answerText(lockout, lockout.status)}${LOCKOUT_ADVICE[lockout.status] ?? ""}`,
+      detail: `${answerText(lockout, lockout.status)}${advice}`,
       command: `swarmd logs --since ${TRAFFIC_MINUTES}m ${spec.Name}`,
       link: `#/services/${id}`,
       owner: spec.Name,
