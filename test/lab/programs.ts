@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, rename, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CACHE } from "./engines.ts";
 import { LabError } from "./errors.ts";
@@ -16,6 +16,8 @@ import { WEB_PROGRAMS } from "./web-programs.ts";
 
 interface ProgramImage {
   readonly packages: readonly string[];
+  /** The Debian release of the packages, where this machine's are too old. */
+  readonly release?: string;
   /** A shell script that runs in the root of the image. */
   readonly setup?: string;
   /** As `docker import --change` takes them. */
@@ -256,13 +258,26 @@ export async function prepareProgram(program: Program): Promise<string> {
   const work = await mkdtemp(join(dirname(file), `${program}.`));
   const pack = `${image.setup ?? ":"}\ntar -cf ../image.tar .`;
   try {
-    await step(["sh", "-c", UNPACK, "sh", work, ...image.packages]);
+    const env = image.release === undefined ? [] : [await aptConfig(work, image.release)];
+    await step(["env", ...env, "sh", "-c", UNPACK, "sh", work, ...image.packages]);
     await step(["sh", "-ec", `cd "$1/root"\n${pack}`, "sh", work]);
     await rename(join(work, "image.tar"), file);
   } finally {
     await rm(work, { recursive: true, force: true });
   }
   return file;
+}
+
+/** Returns the variable with which apt knows only the packages of `release`. */
+async function aptConfig(work: string, release: string): Promise<string> {
+  const [config, sources] = [join(work, "apt.conf"), join(work, "sources.list")];
+  const keys = "/usr/share/keyrings/debian-archive-keyring.gpg";
+  await writeFile(
+    sources,
+    `deb [signed-by=${keys}] http://deb.debian.org/debian ${release} main\n`,
+  );
+  await writeFile(config, `Dir::Etc { SourceList "${sources}"; SourceParts "/dev/null"; };\n`);
+  return `APT_CONFIG=${config}`;
 }
 
 function step(command: readonly string[]): Promise<string> {

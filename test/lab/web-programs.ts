@@ -1,3 +1,5 @@
+import { NEWEST_RELEASE } from "./engines.ts";
+
 /** Web servers and the programs behind them, for the table in programs.ts. */
 
 /** As in the official image, sites are files in conf.d, and the logs go to the container's output. */
@@ -38,6 +40,40 @@ pm = static
 pm.max_children = 5
 END`;
 
+/**
+ * The official image of php-fpm after a project's installations, which a host of the lab cannot
+ * download. So the installers do nothing, and Composer's autoloader leads to Debian's Laravel.
+ */
+const LARAVEL = `${PHP_FPM}
+cat >>etc/php-fpm.conf <<'END'
+clear_env = no
+catch_workers_output = yes
+END
+ln -sf "$(basename usr/bin/php[0-9]*)" usr/bin/php
+mkdir -p var/www/html usr/local/etc/php/conf.d
+mv etc/php-fpm.conf etc/php/*/fpm/
+sed -i '1a daemonize = no' etc/php/*/fpm/php-fpm.conf
+printf 'extension=%s\\n' pdo mysqlnd pdo_mysql igbinary redis ctype fileinfo iconv mbstring posix tokenizer \\
+  intl xml dom >usr/local/etc/php/conf.d/extensions.ini
+# Since PHP 8.5, the cache of compiled code is built in.
+find usr/lib/php -name opcache.so | sed 's|^|zend_extension=/|' >usr/local/etc/php/conf.d/opcache.ini
+# The framework looks for its default settings three folders above its sources.
+ln -s php/Illuminate/config usr/share/config
+for name in apt-get pecl docker-php-ext-install docker-php-ext-enable; do
+  echo '#!/bin/sh' >usr/bin/$name
+  chmod +x usr/bin/$name
+done
+cat >usr/share/php/project.php <<'END'
+<?php
+require 'Illuminate/autoload.php';
+spl_autoload_register(function ($class) {
+    $path = dirname(__DIR__).'/'.lcfirst(str_replace(chr(92), '/', $class)).'.php';
+    if (is_file($path)) require $path;
+});
+END
+printf '#!/bin/sh\\nmkdir -p vendor\\ncp /usr/share/php/project.php vendor/autoload.php\\n' >usr/bin/composer
+chmod +x usr/bin/composer`;
+
 export const WEB_PROGRAMS = {
   django: {
     packages: ["gunicorn", "libjs-jquery"].concat(
@@ -45,6 +81,20 @@ export const WEB_PROGRAMS = {
     ),
     setup: PYTHON,
     changes: ["ENV PATH=/usr/sbin:/usr/bin LANG=C.UTF-8"],
+  },
+  laravel: {
+    release: NEWEST_RELEASE,
+    packages: ["systemd-standalone-tmpfiles"].concat(
+      ["fpm", "cli", "mysql", "redis", "mbstring", "xml", "laravel-framework"].map(
+        name => `php-${name}`,
+      ),
+    ),
+    setup: LARAVEL,
+    changes: [
+      "ENV PATH=/usr/sbin:/usr/bin PHP_INI_SCAN_DIR=/usr/local/etc/php/conf.d",
+      ...["WORKDIR /var/www/html", "EXPOSE 9000", `CMD ["php-fpm"]`],
+    ],
+    stopSignal: "SIGQUIT",
   },
   nginx: {
     packages: ["nginx"],
