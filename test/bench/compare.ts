@@ -8,6 +8,7 @@ import { blocksOf, PAGES, withBlocks } from "./compare/pages.ts";
 import { besideProxies } from "./compare/proxies.ts";
 import { Results } from "./compare/results.ts";
 import { besideSwarmMode, CLUSTER_PARTS, comparedEngine } from "./compare/swarm-mode.ts";
+import { readCount, readNames } from "./flags.ts";
 import { withPackagedNode } from "./packaged-node.ts";
 
 const OTHER_PARTS = { proxy: besideProxies, raft: besideEtcd, nodes: largeCluster };
@@ -25,7 +26,6 @@ kept for the commit, so --only can repeat a part that has failed.
   --this-node  use the running Node.js instead of the one in swarmd's packages
   --lab DIR    the start of the names of the labs' folders and the file of figures (${LAB})
 `;
-const MAX_ROUNDS = 100;
 
 /** Runs the benchmark; returns the exit code. */
 export async function benchCompare(argv: readonly string[]): Promise<number> {
@@ -44,7 +44,10 @@ export async function benchCompare(argv: readonly string[]): Promise<number> {
     console.log(HELP);
     return 0;
   }
-  const [rounds, parts] = [readRounds(values.rounds), readParts(values.only)];
+  const [rounds, parts] = [
+    readCount("rounds", values.rounds),
+    new Set(readNames("only", values.only, PARTS)),
+  ];
   if (!values["this-node"]) return withPackagedNode("compare", argv);
   const machine = await readMachine(await comparedEngine());
   const file = `${values.lab}-${machine.commit.replaceAll(" ", "-")}-${machine.node}.json`;
@@ -63,17 +66,4 @@ export async function benchCompare(argv: readonly string[]): Promise<number> {
   if (results.failed.length === 0) return 0;
   console.error(`\nSome parts have failed. Repeat them with --only ${results.failed.join(",")}`);
   return 1;
-}
-
-function readRounds(text: string): number {
-  const rounds = Number(text);
-  if (Number.isInteger(rounds) && rounds >= 1 && rounds <= MAX_ROUNDS) return rounds;
-  throw new Error(`--rounds takes an integer from 1 to ${MAX_ROUNDS}, not "${text}"`);
-}
-
-function readParts(text: string): ReadonlySet<string> {
-  const parts = text.split(",");
-  const unknown = parts.find(part => !PARTS.includes(part));
-  if (unknown === undefined) return new Set(parts);
-  throw new Error(`--only takes some of ${PARTS.join(",")}, not "${unknown}"`);
 }

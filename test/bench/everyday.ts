@@ -6,7 +6,7 @@ import { sleep } from "../../src/base/clock.ts";
 import { MS_PER_S } from "../../src/base/units.ts";
 import { realClock } from "../../src/system/real.ts";
 import { Lab } from "../lab/lab.ts";
-import { compose, type Line, type Side, visit } from "../support/django.ts";
+import { compose, type Line, namespaceOf, type Side, visit } from "../support/django.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { summary } from "./cluster/report.ts";
 import { distantSsh, roundTrips } from "./distance.ts";
@@ -134,7 +134,7 @@ async function measure(sides: readonly Side[], rounds: number): Promise<void> {
 
 async function run(side: Side, { name, args, startsSite }: DailyCommand): Promise<Run> {
   if (name === NEW_VARIABLE) await appendFile(join(side.dir, ".env"), `ROUND=${Date.now()}\n`);
-  const namespace = `/proc/${await side.server.enginePid()}/ns/net`;
+  const namespace = await namespaceOf(side);
   const startMs = Date.now();
   const lines = await compose(side, args(side));
   while (startsSite && (await visit(namespace)).status !== 200) {

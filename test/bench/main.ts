@@ -25,6 +25,13 @@ const BENCHES: Readonly<Record<BenchName, { readonly what: string; load(): Promi
       process.exitCode = await benchDjango(process.argv.slice(3));
     },
   },
+  releases: {
+    what: "bad and good releases of Django and Laravel beside visitors, and their goals ([--write])",
+    load: async () => {
+      const { benchReleases } = await import("./releases.ts");
+      process.exitCode = await benchReleases(process.argv.slice(3));
+    },
+  },
   everyday: {
     what: "the commands of a day beside docker compose, and their round trips ([--ssh]: from 50 ms away)",
     load: async () => {

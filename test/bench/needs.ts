@@ -46,6 +46,7 @@ export function benchNeeds(args: string[]) {
     everyday: [...IMAGES, PROXY, programs(["restic", "rsync"]), COMPOSE, ...(ssh ? [SSHD] : [])],
     history: [...LAB, PROXY],
     raft: [],
+    releases: [...IMAGES, PROXY, programs(["restic", "rsync"]), ...(peer ? [COMPOSE] : [])],
     restarts: LAB,
     standby: [...IMAGES, STANDBY],
     undo: [...IMAGES, PROXY, STANDBY, programs(["restic"]), ...(peer ? [COMPOSE] : [])],

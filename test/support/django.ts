@@ -7,8 +7,9 @@ import { sleep } from "../../src/base/clock.ts";
 import { errorMessage } from "../../src/base/errors.ts";
 import { realClock } from "../../src/system/real.ts";
 import { connectTcp } from "../../src/system/sockets/network-namespace.ts";
-import type { Lab, LabHost } from "../lab/lab.ts";
+import { type Lab, LabError, type LabHost } from "../lab/lab.ts";
 import { importProgram, publishProgram } from "../lab/programs.ts";
+import { describeFailure, type RunResult } from "../lab/run.ts";
 
 /** Deploys examples/django, and releases it beside a visitor. Times are those of `Date.now`. */
 
@@ -66,30 +67,41 @@ export function swarmdSide(lab: Lab): Side {
   return { name: "swarmd", dir: join(lab.dir, "own"), program, flags: [], laptop, server };
 }
 
-/** Turns the lab's worker into a laptop with the project, and gives the cluster a proxy and a bucket. */
-export async function prepareGuestbook(lab: Lab): Promise<void> {
-  const { laptop, server, dir } = swarmdSide(lab);
+/** Turns the lab's worker into a laptop, and gives the cluster a proxy and a bucket. */
+export async function prepareCluster(lab: Lab): Promise<void> {
+  const { laptop, server } = swarmdSide(lab);
   await laptop.swarmd(["leave"]);
   await server.swarmd(["node", "rm", "--force", laptop.name]);
+  const bucket = join(lab.dir, "bucket");
+  await mkdir(bucket);
+  await server.swarmd(["edge", "on", "--no-certificates"], WAIT);
+  await server.swarmd(["bucket", "set", bucket, "--recovery-file", `${bucket}.txt`], WAIT);
+}
+
+export async function provideGuestbookImages(laptop: LabHost): Promise<void> {
   await Promise.all([
     importProgram("django", [laptop], [BASE]),
     publishProgram("nginx", laptop, "nginx:1.22"),
     publishProgram("postgres", laptop, "postgres:15"),
     publishProgram("redis", laptop, "redis:7"),
   ]);
-  const bucket = join(lab.dir, "bucket");
-  await mkdir(bucket);
-  await server.swarmd(["edge", "on", "--no-certificates"], WAIT);
-  await server.swarmd(["bucket", "set", bucket, "--recovery-file", `${bucket}.txt`], WAIT);
+}
+
+/** Prepares the cluster, and gives the laptop the project. */
+export async function prepareGuestbook(lab: Lab): Promise<void> {
+  const { laptop, dir } = swarmdSide(lab);
+  await prepareCluster(lab);
+  await provideGuestbookImages(laptop);
   await cp(EXAMPLE, dir, { recursive: true });
 }
 
-export async function compose(
+/** Runs the command, whatever its exit code. The lines lack those of the builder. */
+export async function tryCompose(
   { laptop, dir, program, env }: Side,
   args: readonly string[],
-): Promise<readonly Line[]> {
+): Promise<RunResult & { readonly lines: readonly Line[] }> {
   const lines: Line[] = [];
-  await laptop.exec(["env", "-C", dir, ...program, ...args], {
+  const result = await laptop.tryExec(["env", "-C", dir, ...program, ...args], {
     env: { ...laptop.loginEnv(), DOCKER_HOST: `unix://${laptop.dockerSocketPath}`, ...env },
     timeoutMs: COMMAND_LIMIT_MS,
     onStart: ({ stdout, stderr }) => {
@@ -97,7 +109,38 @@ export async function compose(
         createInterface({ input }).on("line", line => lines.push({ text: line, atMs: Date.now() }));
     },
   });
-  return lines.filter(line => !/^\S+ \| /.test(line.text));
+  return { ...result, lines: lines.filter(line => !/^\S+ \| /.test(line.text)) };
+}
+
+export async function compose(side: Side, args: readonly string[]): Promise<readonly Line[]> {
+  const result = await tryCompose(side, args);
+  if (result.code === 0) return result.lines;
+  throw new LabError(describeFailure(side.laptop.name, [...side.program, ...args], result));
+}
+
+/** The network namespace in which `visit` reaches the site. */
+export async function namespaceOf({ server }: Side): Promise<string> {
+  return `/proc/${await server.enginePid()}/ns/net`;
+}
+
+/**
+ * Sends requests at a steady rate until `work` ends: one that waits does not hold up the next one. `work`
+ * sees those that have ended so far.
+ */
+export async function besideVisitor<T>(
+  request: () => Promise<Visit>,
+  everyMs: number,
+  work: (visits: readonly Visit[]) => Promise<T>,
+): Promise<T> {
+  const visits: Visit[] = [];
+  const open: Promise<unknown>[] = [];
+  const visitor = setInterval(() => open.push(request().then(one => visits.push(one))), everyMs);
+  try {
+    return await work(visits);
+  } finally {
+    clearInterval(visitor);
+    await Promise.all(open);
+  }
 }
 
 /** Changes the title of the page, and deploys that. */
@@ -105,16 +148,10 @@ export async function release(side: Side, title: string): Promise<Release> {
   const file = join(side.dir, "guestbook/views.py");
   const code = await readFile(file, "utf8");
   await writeFile(file, code.replace(/^TITLE = .*/m, `TITLE = "${title}"`));
-  const namespace = `/proc/${await side.server.enginePid()}/ns/net`;
-  const visits: Visit[] = [];
-  const open: Promise<unknown>[] = [];
-  const firstNew = (): Visit | undefined => visits.find(({ body }) => body.includes(title));
-  // A request that waits does not hold up the next one.
-  const visitor = setInterval(
-    () => open.push(visit(namespace).then(one => visits.push(one))),
-    VISIT_EVERY_MS,
-  );
-  try {
+  const namespace = await namespaceOf(side);
+  const request = (): Promise<Visit> => visit(namespace);
+  return besideVisitor(request, VISIT_EVERY_MS, async visits => {
+    const firstNew = (): Visit | undefined => visits.find(({ body }) => body.includes(title));
     const startMs = Date.now();
     const lines = await compose(side, ["up", ...side.flags]);
     const endMs = Date.now();
@@ -122,19 +159,16 @@ export async function release(side: Side, title: string): Promise<Release> {
       await sleep(realClock, VISIT_EVERY_MS);
     await sleep(realClock, AFTERWARDS_MS);
     return { startMs, endMs, newPageMs: firstNew()?.endMs ?? null, lines, visits };
-  } finally {
-    clearInterval(visitor);
-    await Promise.all(open);
-  }
+  });
 }
 
-export async function visit(namespace: string): Promise<Visit> {
+export async function visit(namespace: string, site = SITE): Promise<Visit> {
   const startMs = Date.now();
   const signal = AbortSignal.timeout(VISIT_LIMIT_MS);
   try {
     const socket = await connectTcp(namespace, { host: "127.0.0.1", port: 80 }, signal);
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
-      const options = { headers: { Host: SITE }, createConnection: () => socket, signal };
+      const options = { headers: { Host: site }, createConnection: () => socket, signal };
       get(options, resolve).on("error", reject);
     });
     return { status: answer.statusCode ?? 0, body: await text(answer), startMs, endMs: Date.now() };
