@@ -79,6 +79,16 @@ export class UsageMeter {
     return withSignal(this.#answer, signal);
   }
 
+  /** The memory at this moment, without the wait for a second sample. All `cpus` are 0. */
+  async readMemory(signal: AbortSignal): Promise<NodeUsage> {
+    const { host, tasks } = await this.#sample(signal, { readsPorts: false });
+    const memoryOf = ({ memoryBytes }: Reading): Usage => ({ cpus: 0, memoryBytes });
+    return {
+      host: memoryOf(host),
+      tasks: [...tasks].map(([taskId, reading]) => ({ taskId, ...memoryOf(reading) })),
+    };
+  }
+
   async #measure(signal: AbortSignal): Promise<NodeUsage> {
     const { clock } = this.#deps;
     let before = this.#last;
@@ -101,7 +111,7 @@ export class UsageMeter {
     };
   }
 
-  async #sample(signal: AbortSignal): Promise<Sample> {
+  async #sample(signal: AbortSignal, { readsPorts = true } = {}): Promise<Sample> {
     const { clock, containers, readHost } = this.#deps;
     const atMs = clock.monoMs();
     const host = await readHost();
@@ -110,7 +120,8 @@ export class UsageMeter {
     await withDeadline(clock, what, SAMPLE_LIMIT_MS, signal, inTime =>
       Promise.all(
         [...containers()].map(async ([taskId, container]) => {
-          const reading = await this.#readContainer(taskId, container, inTime);
+          const asked = readsPorts ? container : { ...container, awaitedPorts: [] };
+          const reading = await this.#readContainer(taskId, asked, inTime);
           if (reading !== null) tasks.set(taskId, reading);
         }),
       ),

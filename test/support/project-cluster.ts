@@ -173,6 +173,10 @@ export class ProjectCluster extends SimCluster {
       if (found instanceof Error) throw found;
       return { mounts: found ? [found] : [] };
     }
+    if (question.kind === "usage") {
+      const tasks = this.store.view.tasksOfNode(nodeId).map(({ id }) => ({ taskId: id }));
+      return { host: {}, tasks };
+    }
     if (question.kind === "named-containers")
       return { containers: this.namedContainers.get(nodeId) ?? [] };
     if (question.kind === "path-volume") {

@@ -45,7 +45,7 @@ export interface NodeAnswersDeps {
   readonly images: Pick<NodeImages, "store" | "puller">;
   readonly edge: Pick<EdgeProxy, "requests" | "recentTraffic">;
   readonly agent: Pick<Agent, "siteAnswers">;
-  readonly usage: Pick<UsageMeter, "read">;
+  readonly usage: Pick<UsageMeter, "read" | "readMemory">;
   readonly taskMetrics: Answerers["task-metrics"];
   readonly requests: Pick<AuditLog, "read">;
   readonly session: () => Pick<SessionClient, "wasServedBy">;
@@ -78,7 +78,8 @@ export function nodeAnswers(deps: NodeAnswersDeps): AnswerSource {
     "edge-requests": question => deps.edge.requests(question),
     "edge-traffic": question => deps.edge.recentTraffic(question),
     "site-answers": (question, signal) => deps.agent.siteAnswers(question, signal),
-    usage: (_, signal) => deps.usage.read(signal),
+    usage: ({ onlyMemory }, signal) =>
+      onlyMemory ? deps.usage.readMemory(signal) : deps.usage.read(signal),
     "task-metrics": deps.taskMetrics,
     requests: (question, signal) => deps.requests.read(question, signal),
     reach: (question, signal) => reach(question, deps, signal),

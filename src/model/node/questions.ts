@@ -418,9 +418,9 @@ const KINDS = {
   }),
   /**
    * The load of the host and its tasks. The first answer takes half a second, because it needs two
-   * readings.
+   * readings. With `onlyMemory` it takes one, and all `cpus` are 0. Nodes of 0.8 ignore that field.
    */
-  usage: kind<Nothing>()({ timeoutMs: 3_000, decode: decodeNodeUsage }),
+  usage: kind<{ readonly onlyMemory?: true }>()({ timeoutMs: 3_000, decode: decodeNodeUsage }),
   /** The load metrics that tasks serve. Metrics that could not be read are left out. */
   "task-metrics": kind<{
     readonly tasks: readonly { readonly taskId: string; readonly source: MetricSource }[];

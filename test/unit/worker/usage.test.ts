@@ -61,6 +61,14 @@ t.test(
   },
 );
 
+t.test("memory alone is read without waiting", async t => {
+  const idle = { cpus: 0, memoryBytes: 7 };
+  t.strictSame(await busyHost().meter.readMemory(never), {
+    host: idle,
+    tasks: [{ taskId: "t1", ...idle }],
+  });
+});
+
 t.test("a task is starting until a whole measurement follows its first open port", async t => {
   const { clock, running, listening, read } = busyHost();
   running.set("t1", { ...container("c1"), awaitedPorts: ["80/tcp"] });
