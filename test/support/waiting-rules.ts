@@ -52,6 +52,7 @@ function scriptOf(family: IpFamily, ingress: boolean): string {
       families: [family],
       ingress,
       waits,
+      detours: [],
       subnets: [],
       peers: new Map(),
       routes: new Map(),

@@ -26,6 +26,7 @@ import {
   overlayItemId,
   parseMtu,
 } from "../../model/state/overlay.ts";
+import type { Release } from "../../model/state/release-rows.ts";
 import {
   isEncrypted,
   type Network,
@@ -44,6 +45,7 @@ import { stackOf } from "../../model/state/stack-names.ts";
 import { compareTaskStates, isTerminal, isWanted } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { changesWait, waitOfEndpoint, waitOfService } from "./client-waits.ts";
+import { changesSides, sideOf } from "./sides.ts";
 
 /** Services and endpoints of one network, by item id. */
 type Items = Map<string, OverlayService | OverlayEndpoint>;
@@ -185,7 +187,20 @@ export class NetworkTables {
         before,
         event.after === null ? [] : this.#serviceItems(event.after, view),
       );
+    } else if (event.table === "releases" && changesSides(event.before, event.after)) {
+      const release = event.after ?? event.before;
+      const tasks = release === null ? [] : this.#tasksOfStack(release, view);
+      for (const task of tasks) yield* this.#replace([], endpointsOf(task, view));
     }
+  }
+
+  /** Searches the release's networks, because the jobs of `compose run` are not among its services. */
+  #tasksOfStack({ stack, services }: Release, view: StateView): readonly Task[] {
+    const networks = services.flatMap(spec => readService(spec).networks);
+    const serviceIds = [...new Set(networks.map(({ Target }) => Target))]
+      .flatMap(id => [...(this.#items.get(id)?.values() ?? [])])
+      .flatMap(item => (!isEndpoint(item) && item.stack === stack ? item.serviceId : []));
+    return [...new Set(serviceIds)].flatMap(id => view.tasksOfService(id));
   }
 
   /**
@@ -447,6 +462,7 @@ function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
   const node = view.table("nodes").get(task.nodeId);
   const hostname = spec === undefined ? "" : knownHostname(task, spec, node);
   const wait = waitOfEndpoint(task);
+  const side = sideOf(view, task);
   const isAlive = task.status.hasExited !== true;
   return task.networks.flatMap(({ networkId, addresses, mac, aliases }) => {
     const own = byFamily(addresses);
@@ -474,6 +490,7 @@ function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
       ...(isShuttingDown(view, task) && { ending: true }),
       ...(isAlive && (standsBack || isLastResort(view, task)) && { lastResort: true }),
       ...(wait !== null && { wait }),
+      ...(side !== null && { side }),
     };
   });
 }

@@ -200,6 +200,35 @@ export interface OverlayEndpoint {
   readonly lastResort?: true;
   /** The ports of the task's predecessor on which it does not listen yet. New connections to them wait. */
   readonly wait?: ClientWait;
+  /** Set if the task calls the spare tasks of its stack. Nodes of 0.8 ignore it. */
+  readonly side?: Side;
+}
+
+/** A task's place among those that call spare tasks (`Task.isSpare`). */
+export interface Side {
+  readonly stack: string;
+  /**
+   * - `ready`: a spare task that could serve.
+   * - `unchecked`: a spare task that waits only for the check of its sites.
+   * - `unready`: any other spare task.
+   * - `caller`: a new task that is not spare, such as a worker or a job.
+   */
+  readonly role: "ready" | "unchecked" | "unready" | "caller";
+}
+
+/**
+ * Of the endpoints of one service, the spare ones that get the connections of a task on `side`. If there are
+ * none, the usual backends do. A `caller` may pass on visitors, so it never gets an unchecked task.
+ */
+export function sparesFor<T extends Pick<OverlayEndpoint, "side">>(
+  side: Side | undefined,
+  endpoints: readonly T[],
+): readonly T[] {
+  if (side === undefined) return [];
+  const inRole = (role: Side["role"]): readonly T[] =>
+    endpoints.filter(other => other.side?.stack === side.stack && other.side.role === role);
+  const ready = inRole("ready");
+  return ready.length > 0 || side.role === "caller" ? ready : inRole("unchecked");
 }
 
 /** Of the endpoints of one service, those that get new connections. */

@@ -62,7 +62,8 @@ export function selectFlows({ address, port, server, serverPort }: FlowGroup): s
 /** Finds stranded flows in a network's namespace: their server is not a current backend. */
 export function strandedIn({ ingress, ports, vips }: NetworkPlan): IsStranded {
   // In an ordinary network, a flow to a service's virtual address (`vips`) must lead to one of its backends.
-  // A flow to any other address must not be translated at all.
+  // A flow to any other address must not be translated at all. A flow that took a detour (sides.ts) counts as
+  // stranded too, because groups do not tell clients apart. Its next packet takes the detour again.
   if (!ingress) {
     return ({ address, server }) => {
       const backends = vips.get(address);

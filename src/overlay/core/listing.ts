@@ -1,5 +1,5 @@
 import { type IpFamily, parseIp } from "../../model/text/ip.ts";
-import { hostElement, tableFamily, zoneElement } from "./nft.ts";
+import { DETOUR_CHAIN, hostElement, tableFamily, zoneElement } from "./nft.ts";
 import type { Rules, RulesByFamily } from "./program.ts";
 
 /**
@@ -8,7 +8,8 @@ import type { Rules, RulesByFamily } from "./program.ts";
  * compared with the first listing after the table was loaded. nft.ts explains the names of the maps.
  *
  * A *distributing chain*, such as `n3`, picks one of 3 backends for a connection. These chains are added as
- * they are needed, so they are compared with each other instead.
+ * they are needed, so they are compared with each other instead. The chain of detours comes and goes too,
+ * and only its rules are counted.
  */
 
 /** The part of a listing that stays the same as long as the table exists. */
@@ -33,7 +34,7 @@ interface Listing {
   readonly chains: Map<string, string>;
 }
 
-const BALANCE_CHAIN = /^chain (n\d+) \{$/;
+const ADDED_CHAIN = new RegExp(`^chain (n\\d+|${DETOUR_CHAIN}) \\{$`);
 const NAMED = /^(?:map|set) (\S+) \{$/;
 const TABLE = /^table (\S+) \S+ \{$/;
 
@@ -86,7 +87,8 @@ function compareFamily(
     if (mod !== String(count) || template !== share[ip])
       return `its rules: chain n${count} was changed`;
   }
-  return null;
+  const detours = chains.get(`${ip} ${DETOUR_CHAIN}`)?.match(/ dnat /g)?.length ?? 0;
+  return detours === rules.detours.length ? null : `its rules: chain ${DETOUR_CHAIN} was changed`;
 }
 
 function expectedElements({
@@ -156,7 +158,7 @@ function parseListing(text: string): Listing {
     if (line === "") continue;
     family = TABLE.exec(line)?.[1] ?? family;
     setName = NAMED.exec(line)?.[1] ?? setName;
-    const begun = BALANCE_CHAIN.exec(line)?.[1];
+    const begun = ADDED_CHAIN.exec(line)?.[1];
     if (begun !== undefined) chain = begun;
     else if (chain !== "" && line === "}") chain = "";
     else if (chain !== "") {

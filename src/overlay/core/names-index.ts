@@ -4,6 +4,8 @@ import {
   type OverlayEndpoint,
   type OverlayService,
   overlayItemId,
+  type Side,
+  sparesFor,
 } from "../../model/state/overlay.ts";
 import { type Answer, type AnswerRecord, RCODE, reverseAddress, TYPE } from "./dns-message.ts";
 import { RowIndex } from "./row-index.ts";
@@ -52,7 +54,7 @@ export class NetworkNames {
   readonly #nodeId: string;
   readonly #services = new RowIndex(serviceKeys);
   readonly #endpoints = new RowIndex(endpointKeys);
-  /** Caches lookups by stack and name until the next change. */
+  /** Caches lookups by stack, side and name until the next change. */
   readonly #cache = new Map<string, Found>();
 
   constructor(table: NetworkTable, nodeId = "") {
@@ -70,15 +72,15 @@ export class NetworkNames {
 
   /**
    * Resolves a lower-case name for a client in `stack`. Undefined if the name does not exist. The list
-   * of addresses is empty if the name currently has none.
+   * of addresses is empty if the name currently has none. A client with a `side` gets spare tasks first.
    */
-  lookUp(name: string, stack: string | null): Found | undefined {
-    const key = `${stack ?? ""}/${name}`;
+  lookUp(name: string, stack: string | null, side?: Side): Found | undefined {
+    const key = `${stack ?? ""}/${side ? `${side.stack} ${side.role}` : ""}/${name}`;
     const known = this.#cache.get(key);
     if (known !== undefined) return known;
     const suffix = `.${this.#table.network.name.toLowerCase()}`;
     const names = name.endsWith(suffix) ? [name, name.slice(0, -suffix.length)] : [name];
-    const all = names.flatMap(other => this.#meanings(other, stack));
+    const all = names.flatMap(other => this.#meanings(other, stack, side));
     const kind = best(all)?.kind;
     if (kind === undefined) return undefined;
     // Merge all matches of the best kind: services can share an alias, and tasks a host name.
@@ -95,6 +97,10 @@ export class NetworkNames {
     return service === undefined ? null : stackOf(service) || null;
   }
 
+  sideAt(addr: string): Side | undefined {
+    return this.#endpoints.get(KEY.address + addr).at(-1)?.side;
+  }
+
   /** Whether the task with this address has no way out of the cluster. */
   isInternalAt(addr: string): boolean {
     return this.#endpoints.get(KEY.address + addr).at(-1)?.isInternal === true;
@@ -108,17 +114,17 @@ export class NetworkNames {
     return owner === undefined ? undefined : `${owner.name}.${this.#table.network.name}`;
   }
 
-  #meanings(name: string, stack: string | null): readonly Found[] {
+  #meanings(name: string, stack: string | null, side?: Side): readonly Found[] {
     const containers = this.#endpoints.get(KEY.name + name);
     return [
       ...containers.map((container): Found => ({ kind: "name", addrs: addressesOf(container) })),
       ...this.#servicesNamed(name, stack, service => {
         const vips = vipsOf(service);
-        return vips.length > 0 ? vips : this.#tasksOf(service);
+        return vips.length > 0 ? vips : this.#tasksOf(service, side);
       }),
-      ...this.#servicesNamed(serviceIn(name), stack, service => this.#tasksOf(service)),
+      ...this.#servicesNamed(serviceIn(name), stack, service => this.#tasksOf(service, side)),
       ...this.#removed(name),
-      ...this.#byHostname(name),
+      ...this.#byHostname(name, side),
       ...this.#standalone(name),
     ];
   }
@@ -144,12 +150,18 @@ export class NetworkNames {
     return addrs.length === 0 ? [] : [{ kind: "removed", addrs }];
   }
 
-  #byHostname(name: string): readonly Found[] {
+  #byHostname(name: string, side?: Side): readonly Found[] {
     const all = this.#endpoints.get(KEY.hostname + name);
     if (all.length === 0) return [];
-    // Prefer tasks that are not ending, because a successor can have the same host name.
+    // Old and new tasks can have the same host name. Prefer the client's side, and tasks that are not ending.
     const staying = all.filter(({ ending }) => ending !== true);
-    return [{ kind: "hostname", addrs: (staying.length > 0 ? staying : all).flatMap(addressesOf) }];
+    // A spare task looks up its own host name before it is ready.
+    const spares = isSpare(side)
+      ? staying.filter(one => isSpare(one.side))
+      : sparesFor(side, staying);
+    const usual = staying.filter(one => !isSpare(one.side));
+    const chosen = [spares, usual, staying].find(endpoints => endpoints.length > 0) ?? all;
+    return [{ kind: "hostname", addrs: chosen.flatMap(addressesOf) }];
   }
 
   /**
@@ -162,9 +174,10 @@ export class NetworkNames {
     return [{ kind: "standalone", addrs: all.flatMap(addressesOf) }];
   }
 
-  #tasksOf({ serviceId }: OverlayService): readonly string[] {
+  #tasksOf({ serviceId }: OverlayService, side?: Side): readonly string[] {
     const all = this.#endpoints.get(KEY.service + serviceId);
-    const serving = backendsAmong(all);
+    const spares = sparesFor(side, all);
+    const serving = spares.length > 0 ? spares : backendsAmong(all);
     const chosen = serving.length > 0 ? serving : all.filter(endpoint => endpoint.ending);
     return chosen.flatMap(addressesOf);
   }
@@ -210,6 +223,10 @@ function namesAs(prefix: string, names: readonly string[]): ReadonlySet<string> 
   return new Set(names.filter(name => name !== "").map(name => prefix + name.toLowerCase()));
 }
 
+function isSpare(side: Side | undefined): boolean {
+  return side !== undefined && side.role !== "caller";
+}
+
 function vipsOf({ vip, vip6 = "" }: OverlayService): readonly string[] {
   return addressesOf({ addr: vip, addr6: vip6 });
 }
@@ -237,9 +254,10 @@ export function resolve(
   networks: readonly NetworkNames[],
   query: { readonly name: string; readonly type: number },
   stack: string | null = null,
+  side?: Side,
 ): Answer | null {
   if (query.type === TYPE.ptr) return resolveReverse(networks, query.name);
-  const found = best(networks.flatMap(names => names.lookUp(query.name, stack) ?? []));
+  const found = best(networks.flatMap(names => names.lookUp(query.name, stack, side) ?? []));
   if (found === undefined) return null;
   return { rcode: RCODE.ok, ttlS: TTL_S, records: addressRecords(found.addrs, query.type) };
 }

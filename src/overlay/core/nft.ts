@@ -8,6 +8,7 @@ import {
   parseIp,
 } from "../../model/text/ip.ts";
 import { hostGateway, hostMac, hostMark, NO_HOST, UPLINK } from "./names.ts";
+import type { Detour } from "./sides.ts";
 
 /**
  * Builds the nftables scripts of overlay networks (nft(8)). Each script is one transaction.
@@ -230,6 +231,28 @@ function balanceRule(table: string, family: IpFamily, count: number): string {
     ? `${slot} dnat to ${ip} daddr . meta mark map @be`
     : `${slot} meta l4proto { tcp, udp, sctp } dnat to ${protocol} . th dport . meta mark map @be ` +
         `: ${protocol} . th dport map @target`;
+}
+
+/** The chain of detours (sides.ts). It exists only while there are some, so it costs nothing otherwise. */
+export const DETOUR_CHAIN = "detours";
+
+/** Replaces all detours. Their chain comes before `pre`, and the first translation of a connection counts. */
+export function detourScript(detours: readonly Detour[], family: IpFamily): string {
+  const { ip } = WORDS[family];
+  const chain = `${ip} ${VIP_TABLE} ${DETOUR_CHAIN}`;
+  const rules = detours.map(({ callers, vip, spares }) => {
+    const slots = spares.map((spare, slot) => `${slot} : ${spare}`).join(", ");
+    return (
+      `add rule ${chain} ${ip} daddr ${vip} ${ip} saddr { ${callers.join(", ")} } ` +
+      `dnat to numgen random mod ${spares.length} map { ${slots} }`
+    );
+  });
+  const lines = [
+    `add chain ${chain} { type nat hook prerouting priority -101; }`,
+    `flush chain ${chain}`,
+    ...(rules.length > 0 ? rules : [`delete chain ${chain}`]),
+  ];
+  return `${lines.join("\n")}\n`;
 }
 
 /** The elements of one host in `hosts` and `zones`. */

@@ -11,6 +11,7 @@ import { familyOf, type IpFamily } from "../../model/text/ip.ts";
 import { planWaits, type Waits } from "./client-waits.ts";
 import { tunnelPort } from "./names.ts";
 import type { HostRules } from "./nft.ts";
+import { type Detour, planDetours } from "./sides.ts";
 import type { NetworkTable, OverlayTable } from "./table.ts";
 
 /**
@@ -67,6 +68,7 @@ export interface NetworkPlan {
   /** Backends of published ports such as "tcp . 8080"; on the ingress network only. */
   readonly ports: ReadonlyMap<string, PublishedPort>;
   readonly waits: Waits;
+  readonly detours: readonly Detour[];
 }
 
 export interface PlanFacts {
@@ -96,7 +98,7 @@ export interface MeshFacts {
 /** An endpoint's address of one family. */
 type EndpointAddress = Pick<
   OverlayEndpoint,
-  "nodeId" | "serviceId" | "serving" | "lastResort" | "addr"
+  "nodeId" | "serviceId" | "serving" | "lastResort" | "side" | "addr"
 >;
 
 const FAMILIES: readonly IpFamily[] = ["ipv4", "ipv6"];
@@ -150,6 +152,7 @@ export function planNetwork(
     vips: vipsOf(rows, preferred, usedFamilies),
     ports: portsOf(rows, preferred),
     waits: planWaits(rows, facts.nodeId),
+    detours: planDetours(rows, endpoints, facts.nodeId),
   };
 }
 
@@ -161,11 +164,12 @@ function endpointAddresses(
 ): readonly EndpointAddress[] {
   const places: EndpointAddress[] = [];
   for (const endpoint of endpoints) {
-    const { nodeId, serviceId, serving, lastResort } = endpoint;
+    const { nodeId, serviceId, serving, lastResort, side } = endpoint;
+    const flags = { ...(lastResort && { lastResort }), ...(side && { side }) };
     for (const addr of addressesOf(endpoint)) {
       const family = familyOf(addr);
       if (!families.has(family) || (family === "ipv6" && ipv4Only.has(nodeId))) continue;
-      places.push({ nodeId, serviceId, serving, addr, ...(lastResort && { lastResort }) });
+      places.push({ nodeId, serviceId, serving, addr, ...flags });
     }
   }
   return places;

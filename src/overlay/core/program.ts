@@ -1,3 +1,4 @@
+import { deepEqual } from "../../base/deep-equal.ts";
 import { familyOf, type IpFamily } from "../../model/text/ip.ts";
 import {
   hostGateway,
@@ -9,6 +10,7 @@ import {
   TUNNEL_DEVICE,
 } from "./names.ts";
 import {
+  detourScript,
   hostElement,
   INGRESS_TABLE,
   ingressTable,
@@ -21,6 +23,7 @@ import {
   zoneElement,
 } from "./nft.ts";
 import type { NetworkPlan, TunnelConfig } from "./plan.ts";
+import type { Detour } from "./sides.ts";
 import { nextSlots } from "./slots.ts";
 
 /**
@@ -57,6 +60,7 @@ export interface Rules {
   readonly slots: ReadonlyMap<string, readonly string[]>;
   /** Numbers of backends for which a chain exists. */
   readonly chains: ReadonlySet<number>;
+  readonly detours: readonly Detour[];
 }
 
 const NONE: Rules = {
@@ -66,6 +70,7 @@ const NONE: Rules = {
   targets: new Map(),
   slots: new Map(),
   chains: new Set(),
+  detours: [],
 };
 
 export const NO_RULES: RulesByFamily = { ipv4: NONE, ipv6: NONE };
@@ -285,8 +290,18 @@ function diffRules(now: Rules, plan: NetworkPlan, family: IpFamily): RulesStep {
   for (const [key, before] of now.slots) {
     if (!wanted.has(key)) changeSlots(changes, key, before, [], chains);
   }
-  const rules = { hosts, self, internal, targets, slots, chains };
-  return { nft: changes.script(), rules, strandsFlows: losesBackends(now, rules, plan.ingress) };
+  const detours = plan.detours.filter(({ vip }) => familyOf(vip) === family);
+  const rules = { hosts, self, internal, targets, slots, chains, detours };
+  return {
+    nft: changes.script() + (deepEqual(now.detours, detours) ? "" : detourScript(detours, family)),
+    rules,
+    strandsFlows: losesBackends(now, rules, plan.ingress) || losesSpares(now, rules),
+  };
+}
+
+function losesSpares(before: Rules, after: Rules): boolean {
+  const kept = new Set(after.detours.flatMap(({ spares }) => spares));
+  return before.detours.some(({ spares }) => spares.some(spare => !kept.has(spare)));
 }
 
 /** Whether UDP flows may lead to a backend, or to a port of one, that the new rules no longer use. */

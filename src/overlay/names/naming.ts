@@ -82,6 +82,7 @@ export class Naming {
     const places = [{ networkId, addr }, ...others];
     const stacks = places.map(place => this.#namesOf(place.networkId)?.stackAt(place.addr) ?? null);
     const stack = stacks.find(other => other !== null);
+    const side = this.#namesOf(networkId)?.sideAt(addr);
     // The ingress network is not internal, but an internal task is there only for its sites.
     const hasExternalNetwork =
       this.#namesOf(networkId)?.isInternalAt(addr) !== true &&
@@ -92,7 +93,7 @@ export class Naming {
     // get no `sandbox` in which to ask it again.
     const isStandalone = state.leases.has(key);
     return {
-      answer: query => resolve(networks, query, stack),
+      answer: query => resolve(networks, query, stack, side),
       sandbox: isStandalone ? null : own?.sandbox || null,
       nameservers: hasExternalNetwork ? servers : [],
     };

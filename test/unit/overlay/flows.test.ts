@@ -32,6 +32,7 @@ const PLAN: NetworkPlan = {
   vips: new Map(),
   ports: new Map(),
   waits: NO_WAITS,
+  detours: [],
 };
 const HOST: HostRules = {
   addr: "10.77.0.1",

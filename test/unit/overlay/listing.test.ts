@@ -78,6 +78,7 @@ function vipRules(fields: Partial<Rules> = {}): RulesByFamily {
       targets: new Map(),
       slots: new Map([[VIP, ["10.0.1.4", "10.0.1.3"]]]),
       chains: new Set([1, 2]),
+      detours: [],
       ...fields,
     },
   };
@@ -122,6 +123,7 @@ t.test("numbers and addresses may have other formats", async t => {
       targets: new Map([["tcp . 8080", 80]]),
       slots: new Map([["tcp . 8080", ["fd00:0:0:1:0:0:0:3"]]]),
       chains: new Set([1]),
+      detours: [],
     },
   };
   t.equal(compareRules(INGRESS, rules, ["ipv6"], null).wrong, null);

@@ -41,7 +41,7 @@ class OneContainer implements Commands {
 function planOf(networkId: string): NetworkPlan {
   const tunnel = { vni: 4_097, index: 1, localAddr: "192.0.2.1", port: 4_789, mtu: 1_450 };
   const sets = { peers: new Map(), routes: new Map(), locals: new Set<string>() };
-  const maps = { vips: new Map(), ports: new Map(), waits: NO_WAITS };
+  const maps = { vips: new Map(), ports: new Map(), waits: NO_WAITS, detours: [] };
   const families = ["ipv4"] as const;
   return {
     networkId,

@@ -21,7 +21,7 @@ export function servicesOn(view: StateView, network: Network): readonly ServiceS
     const vips = service.endpoint.virtualIps.filter(({ networkId }) => networkId === network.id);
     const ports = isIngress(network) ? portsOf(service) : [];
     if (own.length === 0 && vips.length === 0 && ports.length === 0) return [];
-    const serving = own.filter(task => isServing(view, task)).length;
+    const serving = own.filter(task => isServing(view, task) && !task.isSpare).length;
     const name = service.spec.Name;
     const vip = vips.map(({ addr }) => addr).join(", ");
     return [{ id: service.id, name, vip, ports, serving }];
@@ -65,7 +65,7 @@ export function endpointsOn(
       name: task.serviceId === "" ? task.serviceName : taskName(task),
       addresses: task.networks.find(({ networkId }) => networkId === network.id)?.addresses ?? [],
       state: task.status.state,
-      serving: task.serviceId !== "" && isServing(view, task),
+      serving: task.serviceId !== "" && isServing(view, task) && !task.isSpare,
     }));
 }
 
