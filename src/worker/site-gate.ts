@@ -8,6 +8,7 @@ import { SLOW_ANSWER_MS } from "../model/sites/thresholds.ts";
 import {
   answerText,
   isAnswer,
+  isClosure,
   NO_ANSWER,
   type SiteAnswer,
   type SiteCheck,
@@ -44,6 +45,11 @@ export function askSites(
       return { status: NO_ANSWER };
     });
   return Promise.all(checks.map(answerOf));
+}
+
+/** Whether the answer is good enough for a new task to become ready. */
+export function passes({ mustStayOpen }: SiteCheck, status: number): boolean {
+  return isAnswer(status) && !(mustStayOpen && isClosure(status));
 }
 
 /**
@@ -90,7 +96,9 @@ export class SiteGate {
     const answers = await askSites({ ...this.#asked, limitMs: SLOW_ANSWER_MS }, this.#deps, signal);
     if (signal.aborted) return;
     // The answers are in the order of the checks. If all are good, `at` is -1 and `failed` undefined.
-    const at = answers.findIndex(({ status }) => !isAnswer(status));
+    const at = this.#asked.checks.findIndex(
+      (check, i) => !passes(check, answers[i]?.status ?? NO_ANSWER),
+    );
     const failed = this.#asked.checks[at];
     this.#result =
       failed === undefined

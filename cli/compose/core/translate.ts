@@ -309,6 +309,10 @@ export function translate(
     ...omitEmpty({
       RestartsWith: restartCauses(project),
       AwaitedHealthy: awaitedByOthers(project),
+      MaySwitch: servicesOf(file).flatMap(([name, { deploy }]) => {
+        const { parallelism, delay } = deploy?.update_config ?? {};
+        return (parallelism ?? delay) === undefined ? fullName(project, name) : [];
+      }),
     }),
     ...(Remounts.length > 0 && { Remounts }),
     ContainerNames: Object.fromEntries(

@@ -36,6 +36,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   RestartsWith: STRING_MAP,
   /** The services whose health is awaited by others of the file that the request leaves out. */
   AwaitedHealthy: STRINGS,
+  /** The services whose file leaves the pace of updates open, so that all replicas may change at once. */
+  MaySwitch: STRINGS,
   /** Services that get new containers even if they have not changed. */
   Recreate: STRINGS,
   /** Replicas that have ended are not started again. */

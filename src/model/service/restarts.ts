@@ -1,4 +1,5 @@
 import type { Service, Task } from "../state/rows.ts";
+import { isServing } from "../state/serving.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import { sameTasks } from "./spec-equality.ts";
 
@@ -19,4 +20,11 @@ export function precedesRestart(
 export function isOutdated(view: StateView, service: Service, task: Task): boolean {
   const { spec = service.spec } = specOfTask(view, task) ?? {};
   return precedesRestart(service, task.specVersion) || !sameTasks(spec, service.spec, task.slot);
+}
+
+/** The outdated tasks of the service that still work. */
+export function oldServers(view: StateView, service: Service): readonly Task[] {
+  return view
+    .tasksOfService(service.id)
+    .filter(task => isServing(view, task) && isOutdated(view, service, task));
 }

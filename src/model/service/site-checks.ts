@@ -1,7 +1,11 @@
-import type { ServiceSpec } from "../api/service-spec.ts";
+import type { NamedSpec, ServiceSpec } from "../api/service-spec.ts";
 import { EDGE_ID } from "../state/edge.ts";
+import { releasesOf } from "../state/releases.ts";
+import type { Task } from "../state/rows.ts";
 import { SITE_CHECKS_MAX, type SiteCheck } from "../state/site-check.ts";
+import { stackOf, unscoped } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";
+import { serverOf } from "./database-servers.ts";
 import { HostRoutes } from "./host-routes.ts";
 import { routeKey } from "./options/host-names.ts";
 import { readService } from "./read-service.ts";
@@ -42,6 +46,32 @@ export function siteChecks(
     checks.set(`${port}${path}`, { ...check, ...(otherPaths.length > 0 && { otherPaths }) });
   }
   return [...checks.values()].slice(0, SITE_CHECKS_MAX);
+}
+
+/**
+ * The requests that show whether a new version of a *backend*, a service without a site of its own, works.
+ * They are those of one of its project's sites, to each port on which its `old` task listens. Only an answer
+ * of that task shows whether the port speaks HTTP.
+ */
+export function backendChecks(view: StateView, spec: NamedSpec, old: Task): readonly SiteCheck[] {
+  const settings = readService(spec);
+  const { hostCheck } = settings;
+  // Redis logs an HTTP request as an attack.
+  const isDatabase = serverOf(settings) !== undefined;
+  if (hostCheck === null || isDatabase || old.networks.length === 0) return [];
+  const stack = stackOf(spec.Labels);
+  const { services = [] } = releasesOf(view, stack).at(-1) ?? {};
+  const dependents = view.dependentsOf(spec.Name).map(service => service.spec);
+  const [ofSite] = [...dependents, ...services].flatMap(site => siteChecks(view, site));
+  if (ofSite === undefined) return [];
+  return (old.status.listening ?? []).slice(0, SITE_CHECKS_MAX).map(port => ({
+    site: `${unscoped(stack, spec.Name)}:${port}`,
+    host: ofSite.host,
+    path: hostCheck || ofSite.path,
+    port,
+    protocol: "http",
+    mustStayOpen: true,
+  }));
 }
 
 /** The routes of the spec, as in `SiteCheck.site`. */

@@ -173,11 +173,12 @@ export const CONDITION_TEXTS: Readonly<Record<StartCondition, string>> = {
 };
 
 /**
- * For the condition `healthy`, whether the task serves. For the others, only whether its process has
- * started.
+ * For the condition `healthy`, whether the task has passed its own checks. It may still fail those of its
+ * sites, which the dependent may be about to repair, as a migration does. For the other conditions, only
+ * whether its process has started.
  */
 export function reaches(view: StateView, task: Task, condition: StartCondition): boolean {
-  if (condition === "healthy") return isServing(view, task);
+  if (condition === "healthy") return isServing(view, task) || task.status.isAwaitingSites === true;
   return task.status.pid > 0 || task.runningSinceMs > 0 || task.status.state === "complete";
 }
 

@@ -232,6 +232,11 @@ export class ServiceDraft {
     this.#put({ ...(this.#changed.get(task.id) ?? task), clientWait });
   }
 
+  setSpare(task: Task, isSpare: boolean): void {
+    const current = this.#changed.get(task.id) ?? task;
+    if (isSpare !== (current.isSpare ?? false)) this.#put({ ...current, isSpare });
+  }
+
   create(task: NewTask): Task {
     const { id: serviceId, spec, jobIteration } = this.#service;
     const first = newTask(this.nowMs, {
@@ -310,11 +315,18 @@ export class ServiceDraft {
       const original = this.#original(id);
       if (original === undefined) changes.push({ op: "create", table: "tasks", row: task });
       else {
-        const { desiredState, nodeId, relocation, clientWait = null } = task;
+        const { desiredState, nodeId, relocation, clientWait = null, isSpare = false } = task;
         const newNode = nodeId !== original.nodeId && { nodeId };
         const clearsRelocation = relocation !== original.relocation && { relocation: null };
         const newClientWait = task.clientWait !== original.clientWait && { clientWait };
-        const fields = { desiredState, ...newNode, ...clearsRelocation, ...newClientWait };
+        const newSide = task.isSpare !== original.isSpare && { isSpare };
+        const fields = {
+          desiredState,
+          ...newNode,
+          ...clearsRelocation,
+          ...newClientWait,
+          ...newSide,
+        };
         // The desired state "complete" starts a job's task. Do that only if its row is unchanged: a
         // concurrent deployment may be replacing the job, and would then stop it half-way (running-jobs.ts).
         const versionCheck = desiredState === "complete" && { ifVersion: original.version };

@@ -29,6 +29,7 @@ import { cancelFailedMoves, startRelocations } from "./relocation.ts";
 import { hasStoppedContainers, planReplicas } from "./replicated.ts";
 import { outdatedNewTasks, withRunningSpec } from "./start-order-planner.ts";
 import { outlastsStop } from "./stop-order.ts";
+import { planSpares, switchKeysOf } from "./switch.ts";
 import { planUpdate } from "./update.ts";
 
 /**
@@ -42,6 +43,7 @@ export const servicePlanner: Planner = {
     ...keysOf(event, view),
     ...orderKeysOf(event, view),
     ...hookKeysOf(event, view),
+    ...switchKeysOf(event, view),
   ],
   allKeys: view => [...view.table("services").all()].map(service => service.id),
   plan: planService,
@@ -68,6 +70,7 @@ function planService(view: StateView, key: string, ctx: PlanContext): Plan {
   stage(draft);
   // After an automatic rollback, plan the tasks for the old spec at once.
   if (draft.service.specVersion !== running.specVersion) stage(draft);
+  planSpares(draft);
   planClientWaits(draft);
   return draft.finish();
 }

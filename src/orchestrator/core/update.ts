@@ -39,6 +39,7 @@ import { isExhausted } from "./restart-policy.ts";
 import { awaitsRecovery } from "./sick-hosts.ts";
 import { homeOf, keptHomeOf } from "./slot-home.ts";
 import { planPromotions } from "./start-gate.ts";
+import { sideOf } from "./switch.ts";
 import { taskProblemText } from "./task-words.ts";
 import { bySettling, measureProgress, type Progress, type SlotResult } from "./update-progress.ts";
 
@@ -52,13 +53,14 @@ import { bySettling, measureProgress, type Progress, type SlotResult } from "./u
  * canary phase, one slot is updated first and the others wait. A "place" is room for one task on a node.
  *
  * Besides Docker's orders there is "prepare-first": the old task stops once the new one is ready to start.
+ * And in a *switch* (switch.ts), all slots get their new task while the old ones stay.
  */
 
 /** The time between two searches for a cycle of services that wait for each other's volumes. */
 const CYCLE_POLL_MS = 5_000;
 
 /** After a start-first task has found no node for this long, the old task stops to make room for it. */
-const NO_NODE_AFTER_MS = 2_000;
+export const NO_NODE_AFTER_MS = 2_000;
 
 const IN_PROGRESS: ReadonlySet<UpdateState> = new Set(["updating", "rollback_started"]);
 /** Swarm mode's message. */
@@ -78,7 +80,8 @@ export function isUpdating(service: Service): boolean {
 export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> | null): void {
   const policy = updatePolicyOf(draft.service);
   const check = new DirtyCheck(draft.view, draft.service);
-  const settleContext = { policy, free: new FreePlaces(draft) };
+  const isSwitch = sideOf(draft) !== null;
+  const settleContext = { policy, isSwitch, free: new FreePlaces(draft) };
   for (const { key } of finishedSlotsFirst(draft, check, settleContext)) {
     if (wantedOf(draft.slot(key)).length < 2) continue;
     settleSlot(draft, check, settleContext, key);
@@ -101,7 +104,7 @@ export function planUpdate(draft: ServiceDraft, updatable: ReadonlySet<string> |
     return;
   }
   // Count the free places again, because settling the slots may have freed some.
-  const context = { policy: step.policy, free: new FreePlaces(draft) };
+  const context = { policy: step.policy, isSwitch, free: new FreePlaces(draft) };
   const isCanaryPhase = canary !== null;
   advance(draft, context, step.progress, isCanaryPhase);
   // Users see a canary phase only if other slots wait for the canary, or if it was already shown
@@ -145,15 +148,15 @@ function finishedSlotsFirst(
   return [...done, ...slots.filter(slot => !done.has(slot))];
 }
 
-/** The update settings, and the free places. */
 interface UpdateContext {
   readonly policy: UpdatePolicy;
+  readonly isSwitch: boolean;
   readonly free: FreePlaces;
 }
 
 /**
  * Leaves one live task in the slot, or two during a start-first update, a rollback or a relocation. When
- * the new task runs, the others end.
+ * the new task runs, the others end, unless a switch keeps one.
  */
 function settleSlot(
   draft: ServiceDraft,
@@ -191,10 +194,11 @@ function settleSlot(
  */
 function mayStayBeside(
   draft: ServiceDraft,
-  { policy, free }: UpdateContext,
+  { policy, isSwitch, free }: UpdateContext,
   task: Task,
   old: Task,
 ): boolean {
+  if (isSwitch && isRunning(old)) return true;
   if (policy.order === "stop-first" || isRunning(task) || reusesContainer(draft, old)) return false;
   if (isPrepared(task) && isDeadlocked(draft)) return false;
   const isOldUseful = draft.isStateful || isRunning(old);
@@ -237,9 +241,10 @@ function isPrepared(task: Task): boolean {
   return compareTaskStates(task.status.state, "ready") >= 0 && !isTerminal(task.status.state);
 }
 
-/** The task to keep among several: a running task, or else the oldest. */
+/** The task to keep among several: one that has traffic, one that runs, or else the oldest. */
 function bestOf(tasks: readonly Task[]): Task | undefined {
-  return tasks.find(isRunning) ?? tasks[0];
+  const running = tasks.filter(isRunning);
+  return running.find(task => !task.isSpare) ?? running[0] ?? tasks[0];
 }
 
 function startUpdate(draft: ServiceDraft): void {
@@ -369,9 +374,14 @@ function advance(
   let busy = 0;
   // When the monitor period of the last new task began.
   let lastMs = 0;
-  for (const { settledAtMs, watchedFromMs, stuckAtMs } of progress.results) {
+  // In a switch, the next slot waits only until this one has a node. So if the room runs out and the
+  // update must roll after all, only one old task stops to make room.
+  const isPlaced = (task: Task): boolean => context.isSwitch && !isUnplaced(task);
+  let isStarting = false;
+  for (const { task, settledAtMs, watchedFromMs, stuckAtMs } of progress.results) {
     if (settledAtMs === null) {
-      busy += 1;
+      isStarting = true;
+      if (!isPlaced(task)) busy += 1;
       draft.wakeAt(stuckAtMs);
     } else {
       lastMs = Math.max(lastMs, watchedFromMs);
@@ -402,7 +412,7 @@ function advance(
   // canary phase the capacity limits them too, so that only the canary gets the untested version.
   for (const slot of isCanaryPhase ? next.slice(0, capacity) : next)
     replaceSlot(draft, context, slot);
-  if (progress.dirty.length === 0 && busy === 0 && !isCanaryPhase)
+  if (progress.dirty.length === 0 && !isStarting && busy === 0 && !isCanaryPhase)
     finishUpdate(draft, policy, lastMs);
   const isIdle = progress.dirty.length > 0 && next.length === 0 && busy === 0;
   if (draft.isStateful && isIdle) pauseForEmptySlot(draft);
@@ -455,7 +465,8 @@ function awaitsImage(draft: ServiceDraft, task: Task): boolean {
  *   image is pulled (`isImageCheck`). So the image must differ, and the new task must be sure to get the same
  *   node (`staysInPlace`). A rollback does not need the same node.
  */
-function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateContext, slot: Slot): void {
+function replaceSlot(draft: ServiceDraft, context: UpdateContext, slot: Slot): void {
+  const { policy, isSwitch, free } = context;
   const wanted = wantedOf(slot);
   // With prepare-first, the old task stays only while the new image may be missing.
   const isImageCheck = policy.order === "prepare-first" && !draft.isStateful;
@@ -468,7 +479,7 @@ function replaceSlot(draft: ServiceDraft, { policy, free }: UpdateContext, slot:
   const tie = slot.nodeId || homeOf(draft, slot.slot) || keptHomeOf(draft, slot.slot);
   const staysWithData = isImageCheck && old && dependsOnData(draft.view, draft.service.spec);
   const home = tie ?? (staysWithData ? old.nodeId : null);
-  const lacksRoom = free.limited && old !== undefined && !free.take(home);
+  const lacksRoom = !isSwitch && free.limited && old !== undefined && !free.take(home);
   // The old task stops first if the new one needs its place.
   const mayOverlap = policy.order !== "stop-first" && !(lacksRoom && free.fitsInPlaceOf(old));
   // If the old task kept running, the scheduler might put its successor on another host. That cannot happen

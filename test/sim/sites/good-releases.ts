@@ -50,12 +50,19 @@ function troubles(
   return { text: JSON.stringify({ ...at, host, awayS, visitsPerS }), each };
 }
 
-/** Makes releases that work, amid troubles that are not theirs. Returns those that fail or are blamed. */
+/**
+ * Makes releases that work, amid troubles that are not theirs. Returns those that fail, are blamed,
+ * or leave an old task behind.
+ */
 export async function wrongVerdicts(seed: number): Promise<readonly string[]> {
   const world = await SiteWorld.start(seed);
   const { rng } = world;
   const visitsPerS = pickOne(rng, [0, 0.3, 3]);
-  await world.deploy({ image: "app:0" });
+  const protocol = pickOne(rng, [null, "http", "fastcgi"] as const);
+  const replicas = pickOne(rng, [1, 3]);
+  if (protocol) world.protocol = protocol;
+  const backend = (n: number) => (protocol ? { image: `api:${n}`, replicas } : undefined);
+  await world.deploy({ image: "app:0" }, "db:1", backend(0));
   await world.run(30);
   const wrong: string[] = [];
   for (let n = 1; n <= RELEASES_OF_SEED; n += 1) {
@@ -67,7 +74,10 @@ export async function wrongVerdicts(seed: number): Promise<readonly string[]> {
       { startsFirst: true },
       { startsFirst: true, labels: { "swarmd.update.canary": "60s" } },
     ]);
-    await world.deploy({ ...form, image: `app:${n}` }, `db:${Math.floor(n / 4)}`);
+    world.programs.set(`api:${n}`, slowStart(rng));
+    // In every other release, a site with a backend stays as it is.
+    const image = `app:${protocol ? n - (n % 2) : n}`;
+    await world.deploy({ ...form, image }, `db:${Math.floor(n / 4)}`, backend(n));
     await world.finish();
     let verdict = (world.release?.failure ?? world.release?.sites?.blame)?.reason;
     for (let s = 0; s < AFTERMATH_S; s += 10) {
@@ -76,6 +86,11 @@ export async function wrongVerdicts(seed: number): Promise<readonly string[]> {
         command.includes("rollback"),
       )?.text;
     }
+    const strays = [
+      ...world.imagesOf("web").running.filter(other => other !== image),
+      ...world.imagesOf("api").running.filter(other => other !== `api:${n}`),
+    ];
+    if (strays.length > 0) verdict ??= `${strays.join()} still runs`;
     if (verdict)
       wrong.push(`seed ${seed}, release ${n + 1}: ${verdict} ${text} ${JSON.stringify(form)}`);
     for (const host of HOSTS) world.regain(host);

@@ -11,17 +11,20 @@ import { watchSites } from "../../../src/features/releases/sites/site-watch.ts";
 import { mayLastUnlisted } from "../../../src/features/status/core/problems/kinds.ts";
 import { findProblems } from "../../../src/features/status/problems.ts";
 import type { Problem, ProblemKind } from "../../../src/model/answers/problem.ts";
+import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
+import type { ServiceSpec } from "../../../src/model/api/service-spec.ts";
 import type { QuestionCarrier } from "../../../src/model/node/ask.ts";
 import type { NodeQuestion } from "../../../src/model/node/questions.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { EDGE_ID, NO_FRONT } from "../../../src/model/state/edge.ts";
 import type { Release } from "../../../src/model/state/release-rows.ts";
-import { releasesOf } from "../../../src/model/state/releases.ts";
+import { openSwitchOf, releasesOf } from "../../../src/model/state/releases.ts";
 import type { Task, TaskStatus } from "../../../src/model/state/rows.ts";
 import { isServing } from "../../../src/model/state/serving.ts";
-import { isAnswer, isRedirect, NO_ANSWER } from "../../../src/model/state/site-check.ts";
+import { CLOSED, isAnswer, isRedirect, NO_ANSWER } from "../../../src/model/state/site-check.ts";
 import { isTerminal, isWanted } from "../../../src/model/state/task-state.ts";
 import { specOfTask } from "../../../src/model/state/view.ts";
+import { passes } from "../../../src/worker/site-gate.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../support/project-cluster.ts";
 import { aStatus } from "../../support/rows.ts";
 
@@ -32,6 +35,10 @@ const START_PERIOD_MS = 20_000;
 /** The leader notices a lost host after this time. */
 const DOWN_AFTER_MS = 15_000;
 const DATABASE_START_MS = 8_000;
+/** The step of time while a release switches. Hosts learn of a change of sides one step late. */
+const SWITCH_STEP_MS = 200;
+const BACKEND_PORT = 9000;
+const NETWORK = "shop_default";
 
 /** The status with which a version of the site answers. */
 export type Program = (request: {
@@ -48,7 +55,7 @@ interface HostProxy {
 }
 
 /**
- * A project with a site and its database, in virtual time. The leader's planners and judges are the real ones,
+ * A project with a site, its database and perhaps a backend, in virtual time. The leader's planners and judges are the real ones,
  * and so are the hosts' windows of traffic. Agents, programs and proxies are imitated.
  */
 export class SiteWorld extends ProjectCluster {
@@ -56,6 +63,10 @@ export class SiteWorld extends ProjectCluster {
   readonly programs = new Map<string, Program>();
   /** By image: whether its health check passes at this age. Failures count after the start period. */
   readonly healthChecks = new Map<string, (ageMs: number) => boolean>();
+  /** What the backend speaks. Only HTTP can be tested in private. */
+  protocol: "http" | "fastcgi" = "http";
+  /** Runs in each step of time, which is shorter than a second during a switch. */
+  eachStep: (stepMs: number) => void = () => undefined;
   /** Runs in each second. */
   visitors: () => void = () => undefined;
   readonly statuses: number[] = [];
@@ -71,6 +82,8 @@ export class SiteWorld extends ProjectCluster {
       return this.#reply(nodeId, question);
     },
   };
+  /** The ids of the spare tasks, as the hosts know them. */
+  #spares: ReadonlySet<string> = new Set();
   #leadership = new AbortController();
 
   static async start(seed = 1): Promise<SiteWorld> {
@@ -116,14 +129,29 @@ export class SiteWorld extends ProjectCluster {
     this.#lostAtMs.delete(nodeId);
   }
 
-  async deploy(web: ServiceForm, database: string | ServiceForm = "db:1"): Promise<void> {
+  async deploy(
+    web: ServiceForm,
+    database: string | ServiceForm = "db:1",
+    backend?: ServiceForm,
+    more: StackRequest = {},
+  ): Promise<void> {
     const labels = { "swarmd.host": `${SITE}:80`, ...web.labels };
-    const site = {
-      ...projectSpec("web", { ...web, labels }),
-      Mode: { Replicated: { Replicas: web.volume ? 1 : 3 } },
-    };
     const db = typeof database === "string" ? { image: database } : database;
-    await this.up({}, { Services: [site, projectSpec("db", db)] });
+    const Services = [
+      projectSpec("web", { replicas: web.volume ? 1 : 3, ...web, labels }),
+      projectSpec("db", db),
+      ...(backend ? [backendSpec(backend)] : []),
+    ];
+    const Networks = backend ? [{ Name: NETWORK, Driver: "overlay" }] : [];
+    const MaySwitch = Services.map(({ Name = "" }) => Name);
+    await this.up({}, { Services, Networks, MaySwitch, ...more });
+  }
+
+  /** The images of the service's tasks that run, and of those among them that have its traffic. */
+  imagesOf(name: string): Record<"running" | "serving", readonly string[]> {
+    const images = (tasks: readonly Task[]) => tasks.map(task => this.#imageOf(task)).sort();
+    const running = this.#serving(`shop_${name}`);
+    return { running: images(running), serving: images(running.filter(task => !task.isSpare)) };
   }
 
   get release(): Release | undefined {
@@ -132,13 +160,19 @@ export class SiteWorld extends ProjectCluster {
 
   async run(seconds: number): Promise<void> {
     for (let i = 0; i < seconds; i += 1) {
-      // The leader's first questions are faster than any container.
-      await setImmediate();
-      this.#noticeHosts();
-      this.settle();
-      for (const task of this.store.view.table("tasks").unordered()) this.#advance(task);
-      this.visitors();
-      this.clock.advance(1_000);
+      const stepMs = openSwitchOf(this.release) ? SWITCH_STEP_MS : 1_000;
+      for (let passedMs = 0; passedMs < 1_000; passedMs += stepMs) {
+        // The leader's first questions are faster than any container.
+        await setImmediate();
+        this.#noticeHosts();
+        this.settle();
+        const tasks = this.store.view.table("tasks").unordered();
+        this.#spares = new Set(tasks.filter(task => task.isSpare).map(({ id }) => id));
+        for (const task of tasks) this.#advance(task);
+        if (passedMs === 0) this.visitors();
+        this.eachStep(stepMs);
+        this.clock.advance(stepMs);
+      }
     }
   }
 
@@ -154,7 +188,7 @@ export class SiteWorld extends ProjectCluster {
   /** `forced`: the status that any version gives to this request. */
   visit(client: string, path: string, forced?: number): void {
     const hosts = HOSTS.filter(id => !this.#lostAtMs.has(id));
-    const tasks = this.#serving("shop_web").filter(({ ejection }) => !ejection);
+    const tasks = this.#targets("shop_web", false).filter(({ ejection }) => !ejection);
     const task = tasks[randomInt(this.rng, Math.max(1, tasks.length))];
     const isReached = task !== undefined && !this.#lostAtMs.has(task.nodeId);
     const status = isReached ? (forced ?? this.#statusOf(task, path)) : 503;
@@ -209,7 +243,9 @@ export class SiteWorld extends ProjectCluster {
     if (question.kind === "site-answers") {
       const task = this.store.view.table("tasks").get(question.taskId);
       const runs = task !== undefined && this.#startedAtMs.has(task.id);
-      const statuses = runs ? question.checks.map(({ path }) => this.#statusOf(task, path)) : [];
+      const statuses = runs
+        ? question.checks.map(({ path }) => this.#httpStatusOf(task, path))
+        : [];
       return { statuses, locations: statuses.map(status => (isRedirect(status) ? ELSEWHERE : "")) };
     }
     const [proxy, nowMs] = [this.#proxy(nodeId), this.clock.monoMs()];
@@ -234,6 +270,25 @@ export class SiteWorld extends ProjectCluster {
       .filter(task => task.serviceName === name && isServing(view, task));
   }
 
+  /** The tasks to which the load balancer sends a connection. Spare tasks call their own side. */
+  #targets(name: string, isFromSpare: boolean): readonly Task[] {
+    const all = this.#serving(name);
+    const own = all.filter(({ id }) => this.#spares.has(id) === isFromSpare);
+    return own.length > 0 ? own : all;
+  }
+
+  #httpStatusOf(task: Task, path: string): number {
+    const isOtherProtocol = task.serviceName === "shop_api" && this.protocol !== "http";
+    return isOtherProtocol ? CLOSED : this.#statusOf(task, path);
+  }
+
+  #backendStatus(front: Task, path: string): number {
+    const tasks = this.#targets("shop_api", this.#spares.has(front.id));
+    const task = tasks[randomInt(this.rng, Math.max(1, tasks.length))];
+    if (task === undefined || this.#lostAtMs.has(task.nodeId)) return 502;
+    return this.#statusOf(task, path) || 502;
+  }
+
   #imageOf(task: Task): string {
     return readService(specOfTask(this.store.view, task)?.spec).image;
   }
@@ -255,7 +310,10 @@ export class SiteWorld extends ProjectCluster {
         this.#ageMs(one) >= DATABASE_START_MS &&
         this.#imageOf(one) !== "db:incompatible",
     );
-    return status === 200 && !hasDatabase ? 500 : status;
+    if (status !== 200) return status;
+    const hasBackend = task.serviceName === "shop_web" && this.store.view.serviceByName("shop_api");
+    if (hasBackend) return this.#backendStatus(task, path);
+    return hasDatabase ? 200 : 500;
   }
 
   #noticeHosts(): void {
@@ -281,17 +339,24 @@ export class SiteWorld extends ProjectCluster {
     )
       return;
     const report = (next: TaskStatus): void => {
-      if (next.state !== status.state || next.health !== status.health)
+      const fields = ["state", "health", "isAwaitingSites"] as const;
+      if (fields.some(field => next[field] !== status[field]))
         this.store.put({ op: "taskStatus", id, status: next });
     };
     if (!isWanted(desiredState)) {
       this.#startedAtMs.delete(id);
       report(aStatus("shutdown"));
     } else if (desiredState === "ready") report(aStatus("ready"));
-    else if (status.state !== "running") {
+    else if (this.crashing.has(this.#imageOf(task)) && this.#ageMs(task) >= 1_000) {
+      this.#startedAtMs.delete(id);
+      report(aStatus("failed", { containerId: id, err: "task: non-zero exit (1)" }));
+    } else if (status.state !== "running") {
       this.#startedAtMs.getOrInsertComputed(id, () => this.clock.nowMs());
-      const answers = awaitedAnswers.every(({ path }) => isAnswer(this.#statusOf(task, path)));
-      const process = { containerId: id, pid: 1 };
+      const answers = awaitedAnswers.every(check =>
+        passes(check, this.#httpStatusOf(task, check.path)),
+      );
+      const listens = task.serviceName === "shop_api" && { listening: [BACKEND_PORT] };
+      const process = { containerId: id, pid: 1, ...listens };
       const ageMs = this.#ageMs(task);
       if (this.healthChecks.get(this.#imageOf(task))?.(ageMs) === false) {
         const unhealthy = { health: "notReady", err: "not ready: unhealthy" } as const;
@@ -305,4 +370,9 @@ export class SiteWorld extends ProjectCluster {
       );
     }
   }
+}
+
+function backendSpec(form: ServiceForm): ServiceSpec {
+  const spec = projectSpec("api", { startsFirst: true, ...form });
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks: [{ Target: NETWORK }] } };
 }

@@ -91,6 +91,7 @@ import { locateData } from "./old-directories.ts";
 import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
 import { openPortsOf, portNotes } from "./ports.ts";
 import { provenanceFields } from "./provenance.ts";
+import { servicesToSwitch } from "./switch.ts";
 
 /**
  * The operation behind `swarmd compose up` and `compose run`. The client calls it twice: first with
@@ -301,6 +302,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   const watched = steps.flatMap(({ after }) => (after === undefined ? [] : after.Name));
   const inputs = deployment.request.Inputs ?? lastRecorded(live.view, stack, "inputs");
   const { Advice: advice, AwaitedHealthy: awaitedHealthy } = deployment.request;
+  const switching = servicesToSwitch(live, stack, deployment.request, services);
   const history = appendRelease(live, stack, {
     ...ofFiles,
     ...(inputs && { inputs }),
@@ -312,6 +314,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     services,
     stopped,
     watched,
+    ...(switching.length > 0 && { switch: { services: switching, serves: "old" } }),
     changes: changesSinceDown(ctx.view, stack, steps.map(shownSpecs)),
     dataBefore: backup === 0 ? undefined : dataBeforeRelease(live.view, stack, backup),
   });

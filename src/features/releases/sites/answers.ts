@@ -73,7 +73,7 @@ export async function askTask(
 }
 
 /**
- * Asks some running tasks of the service, each on the ports of its own version, and returns the best
+ * Asks some tasks of the service that have its traffic, each on the ports of its own version, and returns the best
  * answer for each site. Null if there are such tasks, but none of their nodes answers.
  */
 export async function askService(
@@ -85,7 +85,8 @@ export async function askService(
   const { view } = deps.store;
   const asked = view
     .tasksOfService(service.id)
-    .filter(task => task.status.state === "running" && canBeAsked(view, task) && isAsked(task))
+    .filter(task => task.status.state === "running" && !task.isSpare)
+    .filter(task => canBeAsked(view, task) && isAsked(task))
     .slice(0, TASKS_ASKED)
     .map(task => {
       const spec = specOfTask(view, task)?.spec ?? service.spec;

@@ -45,7 +45,9 @@ async function checkReplicas(
 ): Promise<void> {
   const { store } = deps;
   const { view } = store;
-  const tasks = view.tasksOfService(service.id).filter(task => isServing(view, task));
+  const tasks = view
+    .tasksOfService(service.id)
+    .filter(task => isServing(view, task) && !task.isSpare);
   // A closed connection counts as a failure only if all replicas run the same version. If that version
   // closes connections on purpose, all replicas fail, and so none is ejected.
   const isOneVersion = tasks.every(task =>

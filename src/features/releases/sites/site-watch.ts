@@ -15,6 +15,7 @@ import { checkLockout } from "./lockout-check.ts";
 import { PageWatch } from "./page-watch.ts";
 import { awaitsJudgement, judgeRelease } from "./release-judge.ts";
 import { hasEjected, watchReplicas } from "./replica-check.ts";
+import { isSteered, SwitchSteering } from "./switch-steering.ts";
 import { TrafficWatch } from "./traffic-watch.ts";
 import { judgeUnhealthy } from "./unhealthy-start.ts";
 import { hasNewVersion, UpdateJudge } from "./update-judge.ts";
@@ -86,8 +87,12 @@ export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<
     start(key, inner => judge.run(inner));
   };
   const onRelease = (release: Release | null): void => {
-    if (release === null || !awaitsJudgement(view, release)) return;
-    start(`release ${release.id}`, inner => judgeRelease(judgeDeps, release.id, inner));
+    if (release === null) return;
+    const { id } = release;
+    if (awaitsJudgement(view, release))
+      start(`release ${id}`, inner => judgeRelease(judgeDeps, id, inner));
+    if (isSteered(release))
+      start(`switch ${id}`, inner => new SwitchSteering(judgeDeps).run(id, inner));
   };
 
   const stop = store.onCommit(({ events }) => {

@@ -1,5 +1,7 @@
 import { sleep } from "../../../base/clock.ts";
-import { isOutdated } from "../../../model/service/restarts.ts";
+import { deepEqual } from "../../../base/deep-equal.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { isOutdated, oldServers } from "../../../model/service/restarts.ts";
 import { siteChecks, siteKeys } from "../../../model/service/site-checks.ts";
 import { CONSEQUENCES } from "../../../model/sites/consequences.ts";
 import { nextHealth, type SiteHealth } from "../../../model/sites/health.ts";
@@ -13,16 +15,32 @@ import {
 import { releasesOf } from "../../../model/state/releases.ts";
 import { firstVersionOfUpdate, type Service, type Task } from "../../../model/state/rows.ts";
 import { isServing } from "../../../model/state/serving.ts";
-import { answerText, conditionOf } from "../../../model/state/site-check.ts";
+import {
+  answerText,
+  CLOSED,
+  CLOSURE_ADVICE,
+  conditionOf,
+  isAnswer,
+  isClosure,
+  isSuccessStatus,
+  type ReleaseSites,
+  type SiteCheck,
+} from "../../../model/state/site-check.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { isDisturbed, lastStartMs } from "../../edge/core/disturbance.ts";
-import { answeredSites, askService, askTask, type SitesDeps } from "./answers.ts";
+import { answeredSites, askService, askTask, type CheckResult, type SitesDeps } from "./answers.ts";
 import type { PageWatch } from "./page-watch.ts";
 import type { TrafficWatch } from "./traffic-watch.ts";
 
+/** The time between two checks of a task. */
 const ROUND_MS = 2_000;
+/** A short interval, because each new task waits until the checks that are not due have been dropped. */
+const POLL_MS = 200;
+
+/** What the old version has answered. */
+type Baseline = Pick<ReleaseSites, "answered" | "succeeded">;
 
 export interface JudgeDeps extends SitesDeps {
   readonly traffic: Pick<TrafficWatch, "of">;
@@ -30,15 +48,17 @@ export interface JudgeDeps extends SitesDeps {
 }
 
 /**
- * Whether a service with sites is changing its version: its update runs, a new task is held back, or it has
- * tasks of another spec and the update has not begun yet.
+ * Whether a service needs a judge of its update: a new task is held back, or it has sites and its update runs
+ * or is about to begin.
  */
 export function hasNewVersion(view: StateView, service: Service): boolean {
   const { id, spec, updateStatus, pendingDelete } = service;
-  if (pendingDelete || siteKeys(view, spec).length === 0) return false;
+  if (pendingDelete) return false;
   const tasks = view.tasksOfService(id).filter(({ status }) => !isTerminal(status.state));
-  if (tasks.some(isGated) || updateStatus?.state === "updating") return true;
-  return updateStatus === null && tasks.some(task => isOutdated(view, service, task));
+  if (tasks.some(isGated)) return true;
+  if (siteKeys(view, spec).length === 0) return false;
+  if (updateStatus !== null) return updateStatus.state === "updating";
+  return tasks.some(task => isOutdated(view, service, task));
 }
 
 /** Whether the task's node holds it back: the task does not count as running until its sites answer. */
@@ -54,7 +74,7 @@ function isGated({
 }
 
 /**
- * Watches one update of a service that has sites. A node holds a new task back until the task answers the
+ * Watches one update of a site or a backend. A node holds a new task back until the task answers the
  * checks in its `awaitedAnswers`. This class drops the checks that the old version did not answer either,
  * and sets `siteFailure` on a task that keeps failing the others.
  */
@@ -63,8 +83,8 @@ export class UpdateJudge {
   readonly #serviceAtStart: Service;
   /** By task and site. */
   readonly #health = new Map<string, SiteHealth>();
-  /** The sites that the old version has answered. Null until that is known. */
-  #answered: readonly string[] | null;
+  /** Null until it is known. */
+  #baseline: Baseline | null;
   /** The share of requests that failed before the update. */
   #shareBefore: number | undefined;
 
@@ -76,56 +96,87 @@ export class UpdateJudge {
     // version since.
     const release = releasesOf(deps.store.view, stackOf(service.spec.Labels)).at(-1);
     const sites = release?.state === "deploying" ? release.sites : undefined;
-    this.#answered = sites?.answered ?? null;
+    this.#baseline = (isBackend(deps.store.view, service) ? null : sites) ?? null;
     this.#shareBefore = sites?.errorShares[service.spec.Name];
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
+    let askedAtMs = Number.NEGATIVE_INFINITY;
     for (;;) {
       const service = store.view.table("services").get(this.#serviceAtStart.id);
       if (service === undefined || !hasNewVersion(store.view, service)) return;
       if (firstVersionOfUpdate(service) !== firstVersionOfUpdate(this.#serviceAtStart)) return;
-      await this.#learnBaseline(service, signal);
-      const gated = store.view.tasksOfService(service.id).filter(isGated);
-      await Promise.all(gated.map(task => this.#judgeStart(service, task, signal)));
-      await this.#judgeCanary(service, signal);
-      await sleep(clock, ROUND_MS, signal);
+      const gated = (): readonly Task[] => store.view.tasksOfService(service.id).filter(isGated);
+      const seen = this.#deps.traffic.of(service.id);
+      if (seen !== null) this.#shareBefore ??= knownShare(seen);
+      this.#baseline ??= await this.#askOld(service, gated()[0], signal);
+      await Promise.all(gated().map(task => this.#dropUndue(service, task, signal)));
+      if (clock.monoMs() - askedAtMs >= ROUND_MS) {
+        await Promise.all(gated().map(task => this.#judgeStart(service, task, signal)));
+        await this.#judgeCanary(service, signal);
+        askedAtMs = clock.monoMs();
+      }
+      await sleep(clock, POLL_MS, signal);
     }
   }
 
-  async #learnBaseline(service: Service, signal: AbortSignal): Promise<void> {
-    const seen = this.#deps.traffic.of(service.id);
-    if (seen !== null) this.#shareBefore ??= knownShare(seen);
-    if (this.#answered !== null) return;
-    const answers = await askService(
-      this.#deps,
-      service,
-      task => isOutdated(this.#deps.store.view, service, task),
-      signal,
-    );
-    this.#answered = answers && answeredSites(this.#deps.store.view, service, answers);
+  /** What the old version answers now. Null if that is not known yet. */
+  async #askOld(
+    service: Service,
+    gated: Task | undefined,
+    signal: AbortSignal,
+  ): Promise<Baseline | null> {
+    const { view } = this.#deps.store;
+    if (!isBackend(view, service)) {
+      const isOld = (task: Task): boolean => isOutdated(view, service, task);
+      const answers = await askService(this.#deps, service, isOld, signal);
+      return answers && baselineFrom(answers, some => answeredSites(view, service, some));
+    }
+    const [old] = oldServers(view, service);
+    const answers = old && (await askTask(this.#deps, old, gated?.awaitedAnswers ?? [], signal));
+    // Servers of other protocols close the connection, or say nothing. Nor is a backend held back for a host
+    // that does not reply.
+    const byHttp = (answers ?? []).filter(({ status }) => status !== CLOSED);
+    return baselineFrom(byHttp, some => some.map(({ check }) => check.site));
+  }
+
+  /** Makes the task wait for no more than the old version has achieved, and the user still asks for. */
+  async #dropUndue(service: Service, task: Task, signal: AbortSignal): Promise<void> {
+    const { view } = this.#deps.store;
+    if (this.#baseline === null) return;
+    const { answered, succeeded = [] } = this.#baseline;
+    const { awaitedAnswers = [], status } = task;
+    // A backend that has passed its own checks without opening a port has given that port up.
+    const isDue = ({ site, port }: SiteCheck): boolean =>
+      isBackend(view, service)
+        ? answered.includes(site) &&
+          readService(service.spec).hostCheck !== null &&
+          (!status.isAwaitingSites || status.listening?.includes(port) === true)
+        : siteChecks(view, service.spec, answered).some(check => check.site === site);
+    // Once the old tasks are gone, holding a closed page back would only end in reopening it.
+    const open = oldServers(view, service).length > 0 ? succeeded : [];
+    const checks = awaitedAnswers
+      .filter(isDue)
+      .map(({ mustStayOpen, ...check }) =>
+        mustStayOpen && open.includes(check.site) ? { ...check, mustStayOpen } : check,
+      );
+    if (!deepEqual(checks, awaitedAnswers))
+      await this.#patch(task, { awaitedAnswers: checks }, signal);
   }
 
   async #judgeStart(service: Service, task: Task, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#deps;
-    const answered = this.#answered;
-    const { awaitedAnswers = [] } = task;
-    if (answered === null) return;
-    // Stop waiting for the sites that the old version did not answer, and for those that are no longer
-    // checked because the user has turned the check off or closed the site.
-    const due = siteChecks(store.view, service.spec, answered).map(({ site }) => site);
-    const checks = awaitedAnswers.filter(({ site }) => due.includes(site));
-    if (checks.length < awaitedAnswers.length)
-      return this.#patch(task, { awaitedAnswers: checks }, signal);
-    if (!task.status.isAwaitingSites) return;
-    for (const { check, status } of (await askTask(this.#deps, task, checks, signal)) ?? []) {
+    if (this.#baseline === null || !task.status.isAwaitingSites) return;
+    const answers = await askTask(this.#deps, task, task.awaitedAnswers ?? [], signal);
+    for (const { check, status } of answers ?? []) {
       const key = `${task.id} ${check.site}`;
       const health = nextHealth(this.#health.get(key), {
         atMs: clock.monoMs(),
         check: {
           condition: conditionOf(status),
-          baseline: "answered",
+          status,
+          baseline: check.mustStayOpen ? "succeeded" : "answered",
           // The orchestrator ends an update at its deadline, with or without sites.
           deadlineMs: Number.POSITIVE_INFINITY,
           isDisturbed: isDisturbed(store.view, service),
@@ -133,12 +184,25 @@ export class UpdateJudge {
       });
       this.#health.set(key, health);
       if (CONSEQUENCES[health.state].update === "continue") continue;
-      return this.#patch(
-        task,
-        { siteFailure: `${answerText(check, status)}, unlike the previous version` },
-        signal,
-      );
+      // If the old version has closed the page too, something else than the update has done that.
+      if (isClosure(status) && !(await this.#isStillOpen(service, task, check, signal))) return;
+      const advice = isClosure(status) ? `. ${CLOSURE_ADVICE}` : "";
+      const siteFailure = `${answerText(check, status)}, unlike the previous version${advice}`;
+      return this.#patch(task, { siteFailure }, signal);
     }
+  }
+
+  async #isStillOpen(
+    service: Service,
+    task: Task,
+    { site }: SiteCheck,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const now = await this.#askOld(service, task, signal);
+    if (now === null || this.#baseline === null) return false;
+    const succeeded = (this.#baseline.succeeded ?? []).filter(one => now.succeeded?.includes(one));
+    this.#baseline = { ...this.#baseline, succeeded };
+    return succeeded.includes(site);
   }
 
   /**
@@ -176,4 +240,18 @@ export class UpdateJudge {
     if (store.view.table("tasks").get(id) === undefined) return;
     await store.submit([{ op: "patch", table: "tasks", id, fields }], signal);
   }
+}
+
+function isBackend(view: StateView, { spec }: Service): boolean {
+  return siteKeys(view, spec).length === 0;
+}
+
+function baselineFrom(
+  answers: readonly CheckResult[],
+  sitesOf: (answers: readonly CheckResult[]) => readonly string[],
+): Baseline {
+  return {
+    answered: sitesOf(answers.filter(({ status }) => isAnswer(status))),
+    succeeded: sitesOf(answers.filter(({ status }) => isSuccessStatus(status))),
+  };
 }

@@ -1,0 +1,194 @@
+import { sleep } from "../../../base/clock.ts";
+import { deepEqual } from "../../../base/deep-equal.ts";
+import { isStuck } from "../../../control/core/services/status.ts";
+import { readService } from "../../../model/service/read-service.ts";
+import { isOutdated, oldServers } from "../../../model/service/restarts.ts";
+import { CONSEQUENCES } from "../../../model/sites/consequences.ts";
+import { nextHealth, type SiteHealth } from "../../../model/sites/health.ts";
+import { HANDOVER_MS, SLOW_ANSWER_MS } from "../../../model/sites/thresholds.ts";
+import type { Release, Switch } from "../../../model/state/release-rows.ts";
+import { openSwitchOf } from "../../../model/state/releases.ts";
+import type { Service, Task } from "../../../model/state/rows.ts";
+import { isServing, isShuttingDown } from "../../../model/state/serving.ts";
+import {
+  answerText,
+  CLOSURE_ADVICE,
+  conditionOf,
+  isClosure,
+  NO_ANSWER,
+  type ReleaseSites,
+} from "../../../model/state/site-check.ts";
+import type { StateView } from "../../../model/state/view.ts";
+import { slotKey, slotKindOf } from "../../../orchestrator/core/draft.ts";
+import { mayBeMigrating } from "../../../orchestrator/core/migrations.ts";
+import { NO_NODE_AFTER_MS } from "../../../orchestrator/core/update.ts";
+import { isDisturbed } from "../../edge/core/disturbance.ts";
+import { isWorking } from "../core/release-planner.ts";
+import { askStack, type SitesDeps, sitesOfStack } from "./answers.ts";
+import { checkIntervalMs, firstSteering, nextSteering, type Steering } from "./core/steering.ts";
+
+/** A short interval, because visitors may be getting errors, and the user's command is waiting. */
+const POLL_MS = 100;
+
+/** A site that has answered worse than before the release. */
+interface Fault {
+  readonly service: string;
+  readonly reason: string;
+  readonly status: number;
+  readonly health: SiteHealth;
+}
+
+/** Whether the release needs `SwitchSteering`. After a failure, the old tasks keep the traffic. */
+export function isSteered(release: Release): boolean {
+  return openSwitchOf(release) !== null && release.sites?.failure === undefined;
+}
+
+/**
+ * Carries out the switch of one release (docs/design/switch.md). It collects the facts for `nextSteering`,
+ * and writes the side that should serve into the release, where the planner of services reads it.
+ */
+export class SwitchSteering {
+  readonly #deps: SitesDeps;
+  /** The health of each site under the new tasks. */
+  readonly #health = new Map<string, SiteHealth>();
+  #askedAtMs = Number.NEGATIVE_INFINITY;
+  #wasSilent = false;
+
+  constructor(deps: SitesDeps) {
+    this.#deps = deps;
+  }
+
+  async run(id: string, signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#deps;
+    let steering: Steering | undefined;
+    for (;;) {
+      const release = store.view.table("releases").get(id);
+      if (!release?.switch || !isSteered(release)) return;
+      steering ??= firstSteering(release.switch.serves, clock.monoMs());
+      // The old version must keep the traffic until `judgeRelease` has recorded how it answers.
+      if (release.sites !== undefined || sitesOfStack(store.view, release.stack).length === 0)
+        steering = await this.#step(release, release.switch, steering, signal);
+      await sleep(clock, POLL_MS, signal);
+    }
+  }
+
+  async #step(
+    release: Release,
+    open: Switch,
+    last: Steering,
+    signal: AbortSignal,
+  ): Promise<Steering> {
+    const { store, clock } = this.#deps;
+    const { view } = store;
+    const faults = await this.#check(release, open, last, signal);
+    const services = servicesNamed(view, open.services);
+    const next = nextSteering(last, {
+      atMs: clock.monoMs(),
+      isPossible:
+        services.some(service => oldServers(view, service).length > 0) &&
+        !lacksRoom(view, release, clock.nowMs()),
+      areAllReady: services.every(service => hasAllSuccessors(view, service)),
+      isWorking: isWorking(view, release, clock.nowMs()),
+      isDisturbed: sitesOfStack(view, release.stack).some(site => isDisturbed(view, site)),
+      haveOldEnded: !services.some(service => hasOldProcess(view, service)),
+      sites: faults && (faults.length > 0 ? "fail" : "work"),
+    });
+    const present = view.table("releases").get(release.id);
+    if (present === undefined || !isSteered(present)) return last;
+    const ofNew = last.serves === "new" && next.serves !== null ? faults : null;
+    const sites = present.sites && withFaults(present.sites, next.serves === null ? [] : ofNew);
+    const serves = sites?.failure ? "old" : next.serves;
+    const fields = { switch: serves && { ...open, serves }, ...(sites && { sites }) };
+    if (!deepEqual({ ...present, ...fields }, present))
+      await store.submit([{ op: "patch", table: "releases", id: release.id, fields }], signal);
+    return next;
+  }
+
+  /** Checks the sites, if that is due. Null if there is no result. */
+  async #check(
+    { stack, sites: before }: Release,
+    open: Switch,
+    steering: Steering,
+    signal: AbortSignal,
+  ): Promise<readonly Fault[] | null> {
+    const { store, clock } = this.#deps;
+    const { view } = store;
+    const startedAtMs = clock.monoMs();
+    const isTry = steering.serves === "new";
+    // Whether the old tasks fail matters only if new ones could take their place.
+    const hasChoice = servicesNamed(view, open.services).some(({ id }) =>
+      view.tasksOfService(id).some(task => task.isSpare && isServing(view, task)),
+    );
+    const isDue = startedAtMs - this.#askedAtMs >= checkIntervalMs(steering, startedAtMs);
+    if (steering.serves === "ending" || !(isTry || hasChoice) || !isDue) return null;
+    // A new version that has only become slower must not fail the release.
+    const longerLimit = isTry && this.#wasSilent && { limitMs: SLOW_ANSWER_MS };
+    const all = await askStack({ ...this.#deps, ...longerLimit }, stack, signal);
+    this.#askedAtMs = clock.monoMs();
+    if (all === null) return null;
+    const faults = all.flatMap(({ service, answers }) =>
+      answers.flatMap(({ check, status }): Fault | [] => {
+        if (!before?.answered.includes(check.site)) return [];
+        const health = nextHealth(isTry ? this.#health.get(check.site) : undefined, {
+          atMs: clock.monoMs(),
+          check: {
+            condition: conditionOf(status),
+            status,
+            baseline: before.succeeded?.includes(check.site) ? "succeeded" : "answered",
+            deadlineMs: readService(service.spec).updateDeadlineMs,
+            isDisturbed: isDisturbed(view, service),
+            mayBeMigrating: mayBeMigrating(view, stack),
+          },
+        });
+        const isFault = !["succeed", "warn"].includes(CONSEQUENCES[health.state].release);
+        // A good answer at the beginning of a try may still be that of an old task.
+        if (isTry && (isFault || startedAtMs - steering.sinceMs >= HANDOVER_MS))
+          this.#health.set(check.site, health);
+        const reason = answerText(check, status);
+        return isFault ? { service: service.spec.Name, reason, status, health } : [];
+      }),
+    );
+    if (isTry) this.#wasSilent ||= faults.some(({ status }) => status === NO_ANSWER);
+    return faults;
+  }
+}
+
+/** Records what the new tasks have answered. Null means that nothing new is known. */
+function withFaults(sites: ReleaseSites, faults: readonly Fault[] | null): ReleaseSites {
+  if (faults === null) return sites;
+  const { notes: _notes, overdue: _overdue, ...rest } = sites;
+  const fault = faults.find(({ health }) => health.state !== "starting") ?? faults[0];
+  if (fault === undefined) return rest;
+  const { service, reason, status, health } = fault;
+  if (health.state === "starting") {
+    const note = `${reason} from the new version, which will be tried again`;
+    return { ...rest, notes: [note], ...(health.isOverdue && { overdue: { service, reason } }) };
+  }
+  const advice = isClosure(status) ? `. ${CLOSURE_ADVICE}` : "";
+  const failure = { service, reason: `${reason}, unlike before the release${advice}` };
+  return { ...rest, isOpen: false, notes: [], failure };
+}
+
+function servicesNamed(view: StateView, names: readonly string[]): readonly Service[] {
+  return names.flatMap(name => view.serviceByName(name) ?? []);
+}
+
+function hasAllSuccessors(view: StateView, service: Service): boolean {
+  const keyOf = (task: Task): string => slotKey(task, slotKindOf(service));
+  const ready = view
+    .tasksOfService(service.id)
+    .filter(task => isServing(view, task) && !isOutdated(view, service, task));
+  return new Set(oldServers(view, service).map(keyOf)).isSubsetOf(new Set(ready.map(keyOf)));
+}
+
+function hasOldProcess(view: StateView, service: Service): boolean {
+  const isStopping = (task: Task): boolean => isShuttingDown(view, task);
+  return oldServers(view, service).length > 0 || view.tasksOfService(service.id).some(isStopping);
+}
+
+/** Whether a task of the release finds no node, so that the old tasks may have to make room for it. */
+function lacksRoom(view: StateView, { watched }: Release, nowMs: number): boolean {
+  return servicesNamed(view, watched)
+    .flatMap(({ id }) => view.tasksOfService(id))
+    .some(task => isStuck(task) && Math.abs(nowMs - task.status.timestampMs) >= NO_NODE_AFTER_MS);
+}
