@@ -373,6 +373,6 @@ export class SiteWorld extends ProjectCluster {
 }
 
 function backendSpec(form: ServiceForm): ServiceSpec {
-  const spec = projectSpec("api", { startsFirst: true, ...form });
+  const spec = projectSpec("api", { startsFirst: true, after: "db", ...form });
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Networks: [{ Target: NETWORK }] } };
 }

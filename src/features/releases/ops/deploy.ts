@@ -92,6 +92,7 @@ import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
 import { openPortsOf, portNotes } from "./ports.ts";
 import { provenanceFields } from "./provenance.ts";
 import { servicesToSwitch } from "./switch.ts";
+import { lackOfRoom } from "./switch-room.ts";
 
 /**
  * The operation behind `swarmd compose up` and `compose run`. The client calls it twice: first with
@@ -163,7 +164,7 @@ export async function deployProject(
   };
   const dryRun = await dryRunContext(ctx);
   const { objects, warnings } = await putObjects(dryRun, request, ids);
-  const { writes, steps, outcome: plan } = await planRelease(dryRun, deployment);
+  const { writes, steps, outcome: plan, noRoom } = await planRelease(dryRun, deployment);
   const isForeign = needsTakeOver && !args.takesOver && !isRun;
   const judged = { stack, request, found, old, isForeign, isPlan };
   const harms = await harmsOf(ctx, judged);
@@ -195,6 +196,7 @@ export async function deployProject(
       ...warnings,
       ...found.notes,
       ...old.notes,
+      ...(noRoom ? [`${noRoom}, so the replicas change one by one`] : []),
       ...grantContainerNames(ctx.view, stack, request, foreignContainers).notes,
       ...ofServices,
       ...(await roomWarnings(ctx, dryRun.view, servicesOfStack(dryRun.view, stack))),
@@ -259,6 +261,8 @@ interface PlannedRelease {
   readonly outcome: StackOutcome;
   readonly steps: readonly Step[];
   readonly writes: readonly Change[];
+  /** Why the old tasks cannot stay beside the new ones. */
+  readonly noRoom?: string;
 }
 
 /** Computes the steps and the writes of the deployment, without submitting them. */
@@ -303,6 +307,7 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
   const inputs = deployment.request.Inputs ?? lastRecorded(live.view, stack, "inputs");
   const { Advice: advice, AwaitedHealthy: awaitedHealthy } = deployment.request;
   const switching = servicesToSwitch(live, stack, deployment.request, services);
+  const noRoom = await lackOfRoom(live, switching);
   const history = appendRelease(live, stack, {
     ...ofFiles,
     ...(inputs && { inputs }),
@@ -314,12 +319,13 @@ async function planRelease(ctx: OperationContext, deployment: Deployment): Promi
     services,
     stopped,
     watched,
-    ...(switching.length > 0 && { switch: { services: switching, serves: "old" } }),
+    ...(switching.length > 0 &&
+      noRoom === null && { switch: { services: switching, serves: "old" } }),
     changes: changesSinceDown(ctx.view, stack, steps.map(shownSpecs)),
     dataBefore: backup === 0 ? undefined : dataBeforeRelease(live.view, stack, backup),
   });
   const outcome = { release: history.number, changes };
-  return { outcome, steps, writes: [...writes, ...history.changes] };
+  return { outcome, steps, writes: [...writes, ...history.changes], ...(noRoom && { noRoom }) };
 }
 
 /** The field's value in the newest release that has it and was not rolled back. */

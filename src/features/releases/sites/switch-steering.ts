@@ -3,9 +3,10 @@ import { deepEqual } from "../../../base/deep-equal.ts";
 import { isStuck } from "../../../control/core/services/status.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { isOutdated, oldServers } from "../../../model/service/restarts.ts";
+import { startDependencies } from "../../../model/service/start-order.ts";
 import { CONSEQUENCES } from "../../../model/sites/consequences.ts";
 import { nextHealth, type SiteHealth } from "../../../model/sites/health.ts";
-import { HANDOVER_MS, SLOW_ANSWER_MS } from "../../../model/sites/thresholds.ts";
+import { HANDOVER_MS, SETTLING_MS, SLOW_ANSWER_MS } from "../../../model/sites/thresholds.ts";
 import type { Release, Switch } from "../../../model/state/release-rows.ts";
 import { openSwitchOf } from "../../../model/state/releases.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
@@ -89,7 +90,9 @@ export class SwitchSteering {
         !lacksRoom(view, release, clock.nowMs()),
       areAllReady: services.every(service => hasAllSuccessors(view, service)),
       isWorking: isWorking(view, release, clock.nowMs()),
-      isDisturbed: sitesOfStack(view, release.stack).some(site => isDisturbed(view, site)),
+      isDisturbed:
+        sitesOfStack(view, release.stack).some(site => isDisturbed(view, site)) ||
+        hasFreshDependency(view, services, clock.nowMs()),
       haveOldEnded: !services.some(service => hasOldProcess(view, service)),
       sites: faults && (faults.length > 0 ? "fail" : "work"),
     });
@@ -184,6 +187,15 @@ function hasAllSuccessors(view: StateView, service: Service): boolean {
 function hasOldProcess(view: StateView, service: Service): boolean {
   const isStopping = (task: Task): boolean => isShuttingDown(view, task);
   return oldServers(view, service).length > 0 || view.tasksOfService(service.id).some(isStopping);
+}
+
+/** Whether something that the services need, such as their database, has only just started again. */
+function hasFreshDependency(view: StateView, services: readonly Service[], nowMs: number): boolean {
+  return services
+    .flatMap(service => startDependencies(view, service))
+    .filter(({ service }) => !services.includes(service))
+    .flatMap(({ service }) => view.tasksOfService(service.id))
+    .some(task => nowMs - task.runningSinceMs < SETTLING_MS);
 }
 
 /** Whether a task of the release finds no node, so that the old tasks may have to make room for it. */
