@@ -90,12 +90,14 @@ t.test(
       return /^6 .* deployed /m.test(await must(m1, "stack", "history", "shop"));
     });
 
-    t.match(await site.up({ status: 400, search: 400 }), {
+    // The old tasks would stay in service if the new ones started first.
+    const closed = { status: 400, search: 400, order: "stop-first" } as const;
+    t.match(await site.up(closed), {
       code: 1,
       stderr: /shop.test answers with 400, unlike before the release/,
     });
     await site.visited(250, () => says("shop_web serves almost none of its visitors"));
-    t.match(await site.up({ status: 400, search: 400 }), {
+    t.match(await site.up(closed), {
       code: 0,
       stdout: /Deploying release.*warning: shop.test answers with 400/s,
     });

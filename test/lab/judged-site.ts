@@ -27,6 +27,7 @@ export interface SiteVersion {
   readonly bind?: string;
   /** Needs `databaseImage`, whose volume it shares. */
   readonly hasVolume?: true;
+  readonly order?: "start-first" | "stop-first";
   readonly labels?: Readonly<Record<string, string>>;
 }
 
@@ -42,7 +43,8 @@ export class JudgedSite {
   }
 
   /** The service of a compose file. Each call gives a new version. */
-  service({ status = 200, search = 200, bind = "0.0.0.0", hasVolume, labels }: SiteVersion) {
+  service({ status = 200, search = 200, bind = "0.0.0.0", ...more }: SiteVersion) {
+    const { hasVolume, labels, order = "start-first" } = more;
     this.#version += 1;
     return {
       image: "busybox",
@@ -54,7 +56,7 @@ export class JudgedSite {
       deploy: {
         replicas: 3,
         labels: { "swarmd.host": `${SITE_NAME}:80`, ...labels },
-        update_config: { order: "start-first", failure_action: "rollback" },
+        update_config: { order, failure_action: "rollback" },
       },
     };
   }
