@@ -74,7 +74,11 @@ export async function wrongVerdicts(seed: number): Promise<readonly string[]> {
       { startsFirst: true },
       { startsFirst: true, labels: { "swarmd.update.canary": "60s" } },
     ]);
-    world.programs.set(`api:${n}`, slowStart(rng));
+    // The tasks of a backend warm up together, as with a shared cache or a migration that is yet to run.
+    const [warmUp, beganAtMs] = [slowStart(rng), world.clock.nowMs()];
+    world.programs.set(`api:${n}`, request =>
+      warmUp({ ...request, ageMs: world.clock.nowMs() - beganAtMs }),
+    );
     // In every other release, a site with a backend stays as it is.
     const image = `app:${protocol ? n - (n % 2) : n}`;
     await world.deploy({ ...form, image }, `db:${Math.floor(n / 4)}`, backend(n));
