@@ -1,4 +1,5 @@
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
+import type { ServiceProgress } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { CHECKOUT_LABEL } from "../../src/model/project-files/file-traits.ts";
 import { SINGLE_FILE } from "../../src/model/project-files/fill-plan.ts";
@@ -15,7 +16,7 @@ import { rememberArguments, withRememberedArguments } from "./build-arguments.ts
 import { withImageVolumes } from "./core/image-volumes.ts";
 import { hasLeftFiles } from "./core/path-labels.ts";
 import { factsOf } from "./core/path-memory.ts";
-import type { Project } from "./core/project.ts";
+import type { Project, Seen } from "./core/project.ts";
 import type { ImageSource, ReadyImages } from "./core/sources.ts";
 import { sourcesOf, type Translation, translate } from "./core/translate.ts";
 import { checkUnsent, volumesToCompare } from "./core/unsent-files.ts";
@@ -61,12 +62,17 @@ export async function prepare(
   deployed: readonly ServiceSpec[],
   flags: PrepareFlags,
 ): Promise<PreparedProject> {
-  const { removedSpecs = [] } = flags.skipsImages ? {} : await statusOf(context, opened.name);
+  const status = flags.skipsImages ? null : await statusOf(context, opened.name);
+  const { removedSpecs = [], services = [] } = status ?? {};
   const [down, running] = [removedSpecs.flatMap(heldImage), deployed.flatMap(heldImage)];
   const deployedImages = new Map(
     [...down, ...running].map(([service, { name }]) => [service, name]),
   );
-  const project = { ...opened, deployedImages };
+  const project = {
+    ...opened,
+    deployedImages,
+    seen: seenOf([...removedSpecs, ...deployed], services),
+  };
   const inspect = cachedInspector(project.directory);
   const volumes = new PathVolumes(context, project);
   const memory = { ...(await volumes.memory(deployed)), keepsFiles: flags.keepsFiles === true };
@@ -124,6 +130,21 @@ export async function prepare(
   withheld.push(...unsent.withheld);
   const send = async (): Promise<Translation> => translated(await prepared.send());
   return { lines: prepared.lines, routine: prepared.routine, planned, withheld, send };
+}
+
+function seenOf(
+  specs: readonly ServiceSpec[],
+  services: readonly ServiceProgress[],
+): ReadonlyMap<string, Seen> {
+  const ports = new Map(services.map(({ name, listening }) => [name, listening]));
+  return new Map(
+    specs
+      .filter(spec => readService(spec).isCompose)
+      .map(({ Name = "", UpdateConfig }) => [
+        Name,
+        { startsFirst: UpdateConfig?.Order === "start-first", listening: ports.get(Name) },
+      ]),
+  );
 }
 
 async function imagesToGet(

@@ -6,6 +6,7 @@ import { inputsToRecord } from "../../src/model/harms/inputs.ts";
 import { lostHosts } from "../../src/model/harms/lost-hosts.ts";
 import { specsOf } from "../../src/model/harms/specs.ts";
 import { harmsOfCheckout } from "../../src/model/harms/table.ts";
+import { withForceUpdateOf } from "../../src/model/service/edit-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { isRestartable, withoutCompanions } from "../../src/model/service/restartable.ts";
 import { sameTasks } from "../../src/model/service/spec-equality.ts";
@@ -33,6 +34,7 @@ import type { Project } from "./core/project.ts";
 import { fullName } from "./core/project.ts";
 import { isGlobal, servicesOf, withServices } from "./core/services.ts";
 import type { Shares } from "./core/shares.ts";
+import { type Reorder, withReorders } from "./core/update-order.ts";
 import { withheldText } from "./core/withheld-files.ts";
 import { directoryEditLines } from "./directory-edits.ts";
 import { fetchImages, spreadSentImages, withNewRegistryImage } from "./fetch-images.ts";
@@ -92,6 +94,8 @@ interface Draft extends PreparedProject {
   readonly harms: readonly Harm[];
   /** The full names of the services that `create` leaves stopped. */
   readonly held?: readonly string[];
+  /** Those of `planned.reorders` that take effect, because their services get new tasks. */
+  readonly reorders?: ReadonlyMap<string, Reorder>;
 }
 
 /** A draft that the leader would accept. */
@@ -218,7 +222,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   context.waitsFor?.("the leader must check the project");
   refuseMissingMain(wanted, deployed);
   await checkNetworks(context, planned.externalNetworks);
-  const { outcome, Recreate } = await askLeader(context, draft, flags);
+  const { outcome, Recreate, reorders } = await askLeader(context, draft, flags);
   const specs = specsOf(deployed, wanted, draft.removed);
   const isOneHost = (await context.client().get<ApiNode[]>("/nodes")).length === 1;
   const shown = { translation: planned, sources: draft.lines, lostHosts: lostHosts(specs) };
@@ -234,7 +238,7 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
     Advice: adviceOf(facts),
     Recreate,
   };
-  const plan = { ...draft, outcome, isOneHost, imports, record };
+  const plan = { ...draft, outcome, isOneHost, imports, record, reorders };
   if (flags.start === false && !dryRun) return plan;
   const { name: stack } = project;
   const replaced = deployed.filter(({ Name }) => wanted.some(spec => spec.Name === Name));
@@ -266,19 +270,28 @@ async function askLeader(
   context: CliContext,
   draft: Draft,
   { forceRecreate = false, onlyCreates = false }: UpFlags,
-): Promise<{ readonly outcome: DeployOutcome; readonly Recreate: readonly string[] }> {
-  const ask = (Recreate: readonly string[]): Promise<DeployOutcome> =>
+): Promise<
+  Required<Pick<Plan, "outcome" | "reorders">> & { readonly Recreate: readonly string[] }
+> {
+  const ask = (asked: Draft, Recreate: readonly string[]): Promise<DeployOutcome> =>
     patiently(context, () =>
-      submit(context, draft, { ...draft.planned.request, Recreate }, { plan: true, specs: true }),
+      submit(context, asked, { ...draft.planned.request, Recreate }, { plan: true, specs: true }),
     );
-  const outcome = await ask([]);
+  const outcome = await ask(draft, []);
+  const isReplaced = (service: string): boolean =>
+    (outcome.steps ?? []).some(
+      ({ name, before, after }) =>
+        name === service && before && after && !sameTasks(before, withForceUpdateOf(after, before)),
+    );
+  const reorders = new Map([...draft.planned.reorders].filter(([name]) => isReplaced(name)));
   // A service that the deployment starts must not first start in its old container.
   const starts = ({ Name }: NamedSpec): boolean =>
     (outcome.steps ?? []).some(({ name }) => name === Name);
   const Recreate = (forceRecreate ? recreatedBy(draft) : [])
     .filter(spec => outcome.release > 0 || starts(spec) || onlyCreates)
     .map(({ Name }) => Name);
-  return { outcome: Recreate.length === 0 ? outcome : await ask(Recreate), Recreate };
+  if (Recreate.length + reorders.size === 0) return { outcome, Recreate, reorders };
+  return { outcome: await ask({ ...draft, reorders }, Recreate), Recreate, reorders };
 }
 
 /** `--no-start`. */
@@ -387,11 +400,12 @@ async function wait(
 
 async function submit(
   context: CliContext,
-  { project: { name }, removed, known, held }: Draft,
+  { project: { name }, removed, known, held, reorders = new Map() }: Draft,
   request: StackRequest,
   query: DeployQuery,
 ): Promise<DeployOutcome> {
-  const wanted = held === undefined ? request : withHeld(request, held);
+  const ordered = withReorders(request, reorders);
+  const wanted = held === undefined ? ordered : withHeld(ordered, held);
   const body = await withAuth(context, { ...wanted, Remove: removed, Known: known });
   return context
     .client()

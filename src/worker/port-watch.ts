@@ -5,7 +5,12 @@ import type { Logger } from "../base/logger.ts";
 import type { ServiceSpec } from "../model/api/service-spec.ts";
 import { reportsListening } from "../model/service/listening.ts";
 import { readService } from "../model/service/read-service.ts";
-import { nextReadingMs, type PortWaiter } from "./core/start-up.ts";
+import {
+  nextReadingMs,
+  type PortWaiter,
+  stillAwaited,
+  UNDECLARED_WAIT_MS,
+} from "./core/start-up.ts";
 import type { Executor } from "./executor.ts";
 
 export interface PortWatchDeps {
@@ -23,6 +28,7 @@ export class PortWatch {
   #process = { pid: 0, sinceMs: 0 };
   #timer: Timer | undefined;
   #ports: readonly number[] | null = null;
+  #isWaitOver = false;
 
   constructor(spec: ServiceSpec, deps: PortWatchDeps) {
     this.#spec = spec;
@@ -34,11 +40,17 @@ export class PortWatch {
     return this.#ports;
   }
 
+  /** Those of a task's awaited ports that it must still open, or keep open, to become ready. */
+  stillAwaited(awaited: readonly number[]): readonly number[] {
+    return stillAwaited(this.#spec, awaited, this.#ports, this.#isWaitOver);
+  }
+
   /** Watches this process from now on. With 0 it stops. */
   follow(pid: number): void {
     if (pid === this.#process.pid) return;
     this.#process = { pid, sinceMs: this.#deps.clock.monoMs() };
     this.#ports = null;
+    this.#isWaitOver = false;
     this.readNow();
   }
 
@@ -58,9 +70,11 @@ export class PortWatch {
       return this.#ports;
     });
     if (followed !== this.#process) return;
-    const hasChanged = !deepEqual(ports, this.#ports);
-    this.#ports = ports;
     const watchedMs = clock.monoMs() - followed.sinceMs;
+    const isWaitOver = watchedMs >= UNDECLARED_WAIT_MS;
+    const hasChanged = !deepEqual(ports, this.#ports) || isWaitOver !== this.#isWaitOver;
+    this.#ports = ports;
+    this.#isWaitOver = isWaitOver;
     const delayMs = nextReadingMs(this.#spec, ports ?? [], watchedMs, waiter());
     this.#timer = clock.setTimer("listening ports", delayMs, () => void this.#read());
     if (hasChanged) onChange();

@@ -466,7 +466,8 @@ export class TaskRunner implements Partner {
   /** The ports that must open before the task is ready. None once it runs: it may then close them. */
   #awaitedPorts(): readonly number[] {
     const { assigned, status } = this.#record;
-    return status.state === "running" ? [] : (assigned.task.awaitedPorts ?? []);
+    if (status.state === "running") return [];
+    return this.#listening.stillAwaited(assigned.task.awaitedPorts ?? []);
   }
 
   #decide(awaitsRestart: boolean): Decision {

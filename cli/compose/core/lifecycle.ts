@@ -2,12 +2,19 @@ import { hasCallers } from "../../../src/model/service/callers.ts";
 import { serverOf } from "../../../src/model/service/database-servers.ts";
 import { type ImageVolumes, imageVolumesText } from "../../../src/model/service/image-volumes.ts";
 import { IMAGE_VOLUMES_LABEL } from "../../../src/model/service/options/compose.ts";
-import { readService } from "../../../src/model/service/read-service.ts";
 import { isStep } from "../../compose-file/core/depends-on.ts";
 import type { ComposeFile, ComposeService } from "../../compose-file/core/model.ts";
 import type { Differ } from "./notes.ts";
-import { isDependency, isGlobal, isJob, servicesOf, withServices } from "./services.ts";
-import { isLongRunning, takesRequests } from "./update-order.ts";
+import { declaresRequests, hasHealthCheck } from "./requests.ts";
+import {
+  isDependency,
+  isGlobal,
+  isJob,
+  isLongRunning,
+  servicesOf,
+  settingsOf,
+  withServices,
+} from "./services.ts";
 
 /** How containers start, end and start again. */
 
@@ -43,22 +50,14 @@ function restartsAnyway(
   image: ImageVolumes,
 ): boolean {
   if (statedRestart(service) !== "" || !isLongRunning(service)) return false;
-  const { entrypoint: Command = [], command: Args = [], image: Image = "", deploy } = service;
-  const settings = readService({
-    Labels: {
-      ...service.labels,
-      ...deploy?.labels,
-      [IMAGE_VOLUMES_LABEL]: imageVolumesText(image),
-    },
-    TaskTemplate: { ContainerSpec: { Image, Command, Args } },
-  });
+  const settings = settingsOf(service, { [IMAGE_VOLUMES_LABEL]: imageVolumesText(image) });
   const signs = {
     hasDependants: isDependency(file, name),
     keepsData: settings.stateful || serverOf(settings) !== undefined,
   };
-  // The check `swarmd.live` stops a task in order to restart it.
-  const asksForIt = settings.checks.live !== undefined;
-  return asksForIt || hasCallers(settings, signs) || takesRequests(name, service, file);
+  // A check is for a program that keeps running, and `swarmd.live` stops a task in order to restart it.
+  const isChecked = hasHealthCheck(service) || settings.checks.live !== undefined;
+  return isChecked || hasCallers(settings, signs) || declaresRequests(service);
 }
 
 function withRestart(service: ComposeService, fallback: string): ComposeService {

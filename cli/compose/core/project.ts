@@ -5,6 +5,14 @@ import type { LookUp } from "../../compose-file/core/interpolate.ts";
 import type { ComposeFile } from "../../compose-file/core/model.ts";
 import { innerName } from "./names.ts";
 
+/** What the cluster knows of a service, and the file does not say. */
+export interface Seen {
+  /** The order of updates in its spec. */
+  readonly startsFirst: boolean;
+  /** As in `ServiceProgress`. */
+  readonly listening?: readonly number[] | undefined;
+}
+
 /** A project as `docker compose` reads it. */
 export interface Project extends Reading {
   readonly name: string;
@@ -28,6 +36,8 @@ export interface Project extends Reading {
   readonly variable: LookUp;
   /** By the full names of deployed services: the names of their images' sources. */
   readonly deployedImages?: ReadonlyMap<string, string>;
+  /** By the full names of deployed services, and of those that `down` has removed. */
+  readonly seen?: ReadonlyMap<string, Seen>;
   /** The name without `-p` and `COMPOSE_PROJECT_NAME`. */
   readonly defaultName: string;
   /** The absolute paths that the files wrote as relative ones or with `~`, each in a form for users. */

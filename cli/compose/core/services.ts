@@ -1,3 +1,6 @@
+import type { Labels } from "../../../src/model/api/service-spec.ts";
+import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
+import { readService, type ServiceSettings } from "../../../src/model/service/read-service.ts";
 import { mapValues } from "../../compose-file/core/dict.ts";
 import { type ComposeFile, type ComposeService, serviceOf } from "../../compose-file/core/model.ts";
 import { containerName } from "./names.ts";
@@ -24,6 +27,20 @@ export function isGlobal({ deploy }: ComposeService): boolean {
 
 export function isJob({ deploy }: ComposeService): boolean {
   return deploy?.mode?.endsWith("-job") === true;
+}
+
+export function isLongRunning(service: ComposeService): boolean {
+  const labels = { ...service.labels, ...service.deploy?.labels };
+  return !isJob(service) && labels[CRON_LABEL] === undefined;
+}
+
+/** The service as the cluster will read it, as far as its labels, image and command tell. */
+export function settingsOf(service: ComposeService, moreLabels: Labels = {}): ServiceSettings {
+  const { entrypoint: Command = [], command: Args = [], image: Image = "", deploy } = service;
+  return readService({
+    Labels: { ...service.labels, ...deploy?.labels, ...moreLabels },
+    TaskTemplate: { ContainerSpec: { Image, Command, Args } },
+  });
 }
 
 export function hasReplicas({ deploy }: ComposeService): boolean {

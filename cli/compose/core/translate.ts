@@ -46,7 +46,7 @@ import { remountOf, type StaleMount, staleMounts } from "./remounts.ts";
 import { servicesOf, withServices } from "./services.ts";
 import type { ImageSource, ReadyImage, ReadyImages, Sources } from "./sources.ts";
 import { localVolumes, volumeName, withStorage } from "./storage.ts";
-import { withUpdateOrders } from "./update-order.ts";
+import { type Reorder, withUpdateOrders } from "./update-order.ts";
 import { staticFrontLines } from "./web-servers.ts";
 
 export interface Translation {
@@ -68,6 +68,8 @@ export interface Translation {
   }[];
   /** Those that the selected services mount, and those of `Remounts`. */
   readonly paths: readonly ProjectPath[];
+  /** By full names: the services whose order of updates changes once they get new tasks. */
+  readonly reorders: ReadonlyMap<string, Reorder>;
   readonly notes: Notes;
 }
 
@@ -261,8 +263,13 @@ export function translate(
     ),
     differ,
   );
-  const { file: whole, stopping } = withUpdateOrders(ties.file, {
+  const {
+    file: whole,
+    stopping,
+    reorders,
+  } = withUpdateOrders(ties.file, {
     builtImage: service => (built.has(sourceOf(service)) ? sourceOf(service) : null),
+    seen: service => project.seen?.get(fullName(project, service)),
   });
   differences.push(...staticFrontLines(whole));
   const others = Object.keys(whole.services).filter(name => !project.selected.has(name));
@@ -337,6 +344,7 @@ export function translate(
       why === null || volume === null ? [] : [{ shown, volume, why }],
     ),
     paths,
+    reorders: new Map([...reorders].map(([name, order]) => [fullName(project, name), order])),
     notes: {
       paths: paths.map(({ shown, services, is, volume }) => ({ shown, services, is, volume })),
       data: dataNotes(stack, file),

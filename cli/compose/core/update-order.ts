@@ -1,46 +1,60 @@
-import { hasCallers } from "../../../src/model/service/callers.ts";
+import type { StackRequest } from "../../../src/model/answers/stack-request.ts";
 import { isDatabaseDirectory } from "../../../src/model/service/database-servers.ts";
-import { HOST_LABEL } from "../../../src/model/service/options/host-names.ts";
-import { CRON_LABEL } from "../../../src/model/service/options/schedule.ts";
+import { known } from "../../../src/model/service/known-programs.ts";
 import { isStateful } from "../../../src/model/service/options/stateful.ts";
 import { mainServiceOf } from "../../compose-file/core/companions.ts";
 import type { ComposeFile, ComposeService, ServiceVolume } from "../../compose-file/core/model.ts";
 import { hostPathsOf } from "./host-ties.ts";
 import type { StopNote } from "./notes.ts";
-import { hasReplicas, isDependency, isJob, servicesOf, withServices } from "./services.ts";
+import type { Seen } from "./project.ts";
+import {
+  declaresRequests,
+  dependantsOf,
+  hasHealthCheck,
+  isCalled,
+  mayHoldState,
+} from "./requests.ts";
+import { hasReplicas, isLongRunning, servicesOf, withServices } from "./services.ts";
 import { isSharingWebServer } from "./web-servers.ts";
 
 /**
  * A service that takes requests starts its new task before the old one stops, if the file shows that two
  * of them can run at once. A second database on the same files would destroy them.
+ *
+ * The order is stored in the spec, but also follows from what the cluster has seen. So that an unchanged file
+ * changes nothing, a deployed service keeps its order until a release replaces its tasks (`Reorder`).
  */
+
+const SERVED_FOLDERS = known("servedFolders").flat();
 
 export interface OrderDeps {
   /** The image of a service, if the project builds it. */
   builtImage(service: string): string | null;
+  /** Undefined for a new service. */
+  seen(service: string): Seen | undefined;
 }
 
-/**
- * A scheduler must not run twice, so dependants and replicas count only beside a health check. Labels of
- * Traefik do not count: the order is stored in the spec, which must stay the same for an unchanged file.
- */
-export function takesRequests(name: string, service: ComposeService, file: ComposeFile): boolean {
-  const { ports = [], expose = [], healthcheck, deploy } = service;
-  const host = deploy?.labels?.[HOST_LABEL];
-  const entrances = {
-    ports: [...ports, ...expose],
-    hostRoutes: host === undefined ? [] : [host],
-    traefikRoutes: [],
-  };
-  if (healthcheck === undefined || healthcheck.disable === true) return hasCallers(entrances);
-  const hasDependants = isDependency(file, name);
-  const healthCheck = healthcheck.test?.slice(1).join(" ") ?? "";
-  return hasCallers(entrances, { healthCheck, hasDependants }) || hasReplicas(service);
+type Order = "start-first" | "stop-first";
+
+/** The order that a service gets with its next new tasks. */
+export interface Reorder {
+  readonly order: Order;
+  /** False if the file has its own order for rollbacks. */
+  readonly isOfRollbacks: boolean;
 }
 
-export function isLongRunning(service: ComposeService): boolean {
-  const labels = { ...service.labels, ...service.deploy?.labels };
-  return !isJob(service) && labels[CRON_LABEL] === undefined;
+/** Whether the volume has files for visitors, which the service hands to a server in front of it. */
+function isServed(
+  { source, target = "" }: ServiceVolume,
+  name: string,
+  file: ComposeFile,
+): boolean {
+  const readsIt = ({ volumes = [] }: ComposeService): boolean =>
+    volumes.some(mount => mount.source === source && mount.read_only);
+  return (
+    SERVED_FOLDERS.includes(target.split("/").findLast(Boolean) ?? "") &&
+    dependantsOf(file, name).some(front => declaresRequests(front) && readsIt(front))
+  );
 }
 
 /** Whether several processes of the same program write to the volume anyway. */
@@ -94,7 +108,10 @@ function whyOnlyOneTask(
   if (isSharingWebServer(service)) return null;
   const own = volumes.find(
     mount =>
-      mount.type === "volume" && !mount.read_only && !isShared(mount, name, service, file, deps),
+      mount.type === "volume" &&
+      !mount.read_only &&
+      !isShared(mount, name, service, file, deps) &&
+      !isServed(mount, name, file),
   );
   return own === undefined ? null : `writes to a volume at ${own.target}`;
 }
@@ -115,31 +132,84 @@ function stopsForVolumes(
   );
 }
 
+/** What in the file rules out start-first. Null if nothing does. */
+function conflictOf(
+  name: string,
+  service: ComposeService,
+  file: ComposeFile,
+  deps: OrderDeps,
+): StopNote | null {
+  // A new task brings new tasks of its companions.
+  const [writer] =
+    servicesOf(file).find(
+      ([, other]) =>
+        mainServiceOf(other) === name && other.volumes?.some(({ read_only }) => !read_only),
+    ) ?? [];
+  const why =
+    whyOnlyOneTask(name, service, file, deps) ??
+    (writer === undefined ? null : `runs with ${writer}, which has data`);
+  if (why === null) return null;
+  const isLikely = writer === undefined && stopsForVolumes(name, service, file, deps);
+  return { service: name, why, ...(isLikely && { mayStartFirst: true }) };
+}
+
+interface Choice {
+  /** Whether the service starts first while it keeps its tasks. */
+  readonly now: boolean;
+  /** Whether it does once it gets new ones. */
+  readonly next: boolean;
+  /** Set if it stops first although it has callers. */
+  readonly note?: StopNote;
+}
+
+function choose(name: string, service: ComposeService, file: ComposeFile, deps: OrderDeps): Choice {
+  const seen = deps.seen(name);
+  const { startsFirst: now = false, listening } = seen ?? {};
+  const [isDeclared, hasCallers] = [declaresRequests(service), isCalled(name, service, file)];
+  const isSilent = listening?.length === 0;
+  const conflict = conflictOf(name, service, file, deps);
+  if (conflict !== null) {
+    const isAwaited = isDeclared || (hasCallers && !isSilent);
+    return { now: false, next: false, ...(isAwaited && { note: conflict }) };
+  }
+  if (isDeclared) return { now: seen === undefined || now, next: true };
+  // A scheduler must not run twice, even if it has a port for its metrics.
+  if (!hasCallers && !hasHealthCheck(service)) return { now: false, next: false };
+  // Tasks that are down or crash show nothing, so the order stays. It also stays for a service that only has
+  // a health check: STORED(0.8), that release has started those first, and they may have undeclared callers.
+  if (now || listening === undefined || isSilent) return { now, next: now && !isSilent };
+  const isBuilt = deps.builtImage(name) !== null;
+  if (hasCallers && !mayHoldState(service, listening, isBuilt)) return { now, next: true };
+  const why = hasCallers
+    ? "may keep data in its memory"
+    : "listens on a port, but no service names it in depends_on";
+  return { now, next: false, note: { service: name, why } };
+}
+
+function orderOf(startsFirst: boolean): Order {
+  return startsFirst ? "start-first" : "stop-first";
+}
+
 export function withUpdateOrders(
   file: ComposeFile,
   deps: OrderDeps,
-): { readonly file: ComposeFile; readonly stopping: readonly StopNote[] } {
+): {
+  readonly file: ComposeFile;
+  readonly stopping: readonly StopNote[];
+  readonly reorders: ReadonlyMap<string, Reorder>;
+} {
   const stopping: StopNote[] = [];
+  const reorders = new Map<string, Reorder>();
   const changed = withServices(file, (service, name) => {
     if (!isLongRunning(service)) return service;
     const { update_config: update, rollback_config: rollback } = service.deploy ?? {};
     let { order } = update ?? {};
     if (order === undefined) {
-      // A new task brings new tasks of its companions.
-      const companions = servicesOf(file).filter(([, other]) => mainServiceOf(other) === name);
-      const [writer] =
-        companions.find(([, companion]) =>
-          companion.volumes?.some(({ read_only }) => !read_only),
-        ) ?? [];
-      const why =
-        whyOnlyOneTask(name, service, file, deps) ??
-        (writer === undefined ? null : `runs with ${writer}, which has data`);
-      const isServer = takesRequests(name, service, file);
-      if (why !== null && isServer) {
-        const isLikely = writer === undefined && stopsForVolumes(name, service, file, deps);
-        stopping.push({ service: name, why, ...(isLikely && { mayStartFirst: true }) });
-      }
-      order = why === null && isServer ? "start-first" : "stop-first";
+      const { now, next, note } = choose(name, service, file, deps);
+      if (note !== undefined) stopping.push(note);
+      if (next !== now)
+        reorders.set(name, { order: orderOf(next), isOfRollbacks: rollback?.order === undefined });
+      order = orderOf(now);
     }
     const configs = {
       update_config: { ...update, order },
@@ -147,5 +217,24 @@ export function withUpdateOrders(
     };
     return { ...service, deploy: { ...service.deploy, ...configs } };
   });
-  return { file: changed, stopping };
+  return { file: changed, stopping, reorders };
+}
+
+/** `reorders` has the full names of services. */
+export function withReorders(
+  request: StackRequest,
+  reorders: ReadonlyMap<string, Reorder>,
+): StackRequest {
+  if (reorders.size === 0) return request;
+  const Services = (request.Services ?? []).map(spec => {
+    const reorder = reorders.get(spec.Name ?? "");
+    if (reorder === undefined) return spec;
+    const { order: Order, isOfRollbacks } = reorder;
+    return {
+      ...spec,
+      UpdateConfig: { ...spec.UpdateConfig, Order },
+      ...(isOfRollbacks && { RollbackConfig: { ...spec.RollbackConfig, Order } }),
+    };
+  });
+  return { ...request, Services };
 }

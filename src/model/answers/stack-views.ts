@@ -64,6 +64,8 @@ export interface ServiceProgress {
   readonly name: string;
   readonly state: "ready" | "waiting" | "failed";
   readonly text: string;
+  /** The ports on which it was seen to take requests; sent along with `specs`. Absent: not known. */
+  readonly listening?: readonly number[];
 }
 
 export interface StackStatus {

@@ -1,5 +1,4 @@
 import type { Task } from "../state/rows.ts";
-import { known } from "./known-programs.ts";
 
 /** The ports and routes by which a service can be reached. The result of `readService` has these fields. */
 export interface Entrances {
@@ -18,32 +17,17 @@ export interface CallerSigns {
   readonly keepsData?: boolean;
   /** Tasks of the service. They count as evidence if one was last seen listening on a port. */
   readonly tasks?: readonly Task[];
-  /** The command of the health check. */
-  readonly healthCheck?: string | undefined;
 }
-
-const LOCAL_CHECKS = known("localChecks").flat();
-const NETWORK_CHECKS = known("networkChecks").flat();
 
 /** Whether visitors or other services call a service. */
 export function hasCallers(
   { ports, hostRoutes, traefikRoutes }: Entrances,
-  { hasDependants = false, keepsData = false, tasks = [], healthCheck }: CallerSigns = {},
+  { hasDependants = false, keepsData = false, tasks = [] }: CallerSigns = {},
 ): boolean {
   return (
     ports.length + hostRoutes.length + traefikRoutes.length > 0 ||
     hasDependants ||
     keepsData ||
-    tasks.some(({ status }) => status.listening !== undefined) ||
-    (healthCheck !== undefined && checksServer(healthCheck))
+    tasks.some(({ status }) => status.listening !== undefined)
   );
-}
-
-/**
- * Whether a health check seems to test a server. The checks of workers look at a process or a file
- * instead.
- */
-function checksServer(command: string): boolean {
-  const [program = ""] = command.split(" ", 1);
-  return !LOCAL_CHECKS.includes(program) || NETWORK_CHECKS.some(word => command.includes(word));
 }

@@ -69,10 +69,15 @@ export interface KnownProgram {
     readonly documentRoot: string;
     readonly pidFiles: readonly string[];
   };
-  /** A health check that begins with one of these words suggests a worker, which is updated stop-first. */
-  readonly localChecks?: readonly string[];
-  /** A health check that contains one of these words suggests a server, which is updated start-first. */
-  readonly networkChecks?: readonly string[];
+  /**
+   * The port of a message broker. Like a database, it is not updated start-first on what swarmd has seen of
+   * it: two of its tasks would each have a part of the messages.
+   */
+  readonly brokerPort?: number;
+  /** Ports that do not show that a program takes requests. No update waits for them, unless declared. */
+  readonly diagnosticPorts?: readonly number[];
+  /** Directories of files for visitors. Two tasks can share one if another service serves it. */
+  readonly servedFolders?: readonly string[];
   /** A page with this header and text fails a release, although its status is 200. */
   readonly errorPage?: { readonly poweredBy: string; readonly text: RegExp };
   /** Directories of build output. Deployments update them although git ignores them. */
@@ -188,13 +193,21 @@ export const KNOWN_PROGRAMS: readonly KnownProgram[] = [
       pidFiles: ["/usr/local/apache2/logs/httpd.pid"],
     },
   },
-
-  { name: "Celery", localChecks: ["celery"] },
   {
-    name: "shell tools",
-    localChecks: ["true", "test", "[", "find", "stat", "pgrep", "pidof", "ps", "kill"],
-    networkChecks: ["curl", "wget", "http", "localhost", "127.0.0.1"],
+    name: "web frameworks",
+    servedFolders: ["public", "static", "staticfiles", "media", "uploads"],
   },
+
+  { name: "Beanstalkd", brokerPort: 11300 },
+  { name: "Kafka", brokerPort: 9092 },
+  { name: "MQTT", brokerPort: 1883 },
+  { name: "NATS", brokerPort: 4222 },
+  { name: "RabbitMQ", brokerPort: 5672 },
+  { name: "ZooKeeper", brokerPort: 2181 },
+
+  { name: "debuggers of Go, Java, Python and Node.js", diagnosticPorts: [2345, 5005, 5678, 9229] },
+  { name: "Go's profiler", diagnosticPorts: [6060] },
+  { name: "exporters of metrics", diagnosticPorts: [9100, 9394, 9464] },
 
   PHP,
   { name: "Node.js", buildFolders: ["node_modules", ".next", ".nuxt", ".output"] },

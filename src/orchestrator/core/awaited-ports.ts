@@ -1,7 +1,7 @@
-import { MS_PER_MINUTE } from "../../base/units.ts";
-import { awaitsListening, portsToTakeOver } from "../../model/service/listening.ts";
+import { awaitsListening, portsToTakeOver, SLOW_START_MS } from "../../model/service/listening.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { sameTasks } from "../../model/service/spec-equality.ts";
+import { servicesAfter } from "../../model/service/start-order.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { isTerminal, ranMs } from "../../model/state/task-state.ts";
 import type { ServiceDraft, Slot } from "./draft.ts";
@@ -11,9 +11,6 @@ import { isUp } from "./nodes.ts";
  * A new task counts as ready only once it listens on the ports on which its predecessor listened. So an
  * update needs no health check to avoid refused connections. `createInSlot` stores these ports in the task.
  */
-
-/** A task that ended within this time without opening a port may still have been starting. */
-const SLOW_START_MS = 2 * MS_PER_MINUTE;
 
 /** Whether the task's status shows reliably on which ports its version listens. */
 function showsPorts(task: Task): boolean {
@@ -60,7 +57,8 @@ export function portsToAwait(draft: ServiceDraft, key: string, version: number):
   const listening = predecessorIn(draft, referenceSlot)?.status.listening;
   if (listening === undefined) return [];
   const spec = draft.specOf(version);
-  const ports = portsToTakeOver(readService(spec), listening);
+  const hasDependants = servicesAfter(draft.view, draft.service).length > 0;
+  const ports = portsToTakeOver(readService(spec), listening, hasDependants);
   // Wait only for ports that earlier tasks of this spec have opened. Otherwise a rollback would wait for
   // a port that only the newer program opens.
   const tasksOfSameSpec = referenceSlot.tasks.filter(

@@ -3,7 +3,9 @@ import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import {
   awaitsListening,
   declaredTcpPorts,
+  isDeclared,
   isInRange,
+  isRequestPort,
   routedPorts,
 } from "../../model/service/listening.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -22,6 +24,8 @@ import type { CheckStatus } from "./check-tally.ts";
 
 /** The start-up ends after this time anyway: some programs never listen, or hide their sockets. */
 const START_UP_MAX_MS = 10 * MS_PER_MINUTE;
+/** A new task waits this long for a port that only its predecessor has shown: the release may drop it. */
+export const UNDECLARED_WAIT_MS = MS_PER_MINUTE;
 const FIRST_READING_MS = 250;
 const START_UP_READING_MS = 1_000;
 /** While a declared port is closed, the polling interval grows to this share of the task's age. */
@@ -60,7 +64,8 @@ export type PortWaiter = "clients" | "start" | "nobody";
  * `watchedMs`, the time since polling began. The first case that applies decides:
  * - Clients wait, for at most `CLIENT_WAIT_MS`: from 0.1 s to 1 s.
  * - Its start waits, or clients still do: it doubles up to 1 s.
- * - A declared port is still closed during the start-up: it doubles up to 1 s or 1/30 of `watchedMs`.
+ * - No port is open during the start-up, or a declared one is closed: it doubles up to 1 s or 1/30 of
+ *   `watchedMs`.
  * - Otherwise it doubles up to 10 minutes.
  */
 export function nextReadingMs(
@@ -77,11 +82,11 @@ export function nextReadingMs(
   const doubledMs = Math.max(FIRST_READING_MS, watchedMs);
   if (waiter !== "nobody") return Math.min(doubledMs, START_UP_READING_MS);
   const service = readService(spec);
-  const lacksPort = declaredTcpPorts(service).some(
-    range => !listening.some(port => isInRange(port, range)),
-  );
-  // A command that deploys a new site waits for its ports, so they must be noticed soon. But many programs
-  // never open a declared port, so the delay still grows.
+  const lacksPort =
+    listening.length === 0 ||
+    declaredTcpPorts(service).some(range => !listening.some(port => isInRange(port, range)));
+  // A command that deploys a new site waits for its ports, and the next release takes its order from them,
+  // so they must be noticed soon. But many programs never open a port, so the delay still grows.
   if (lacksPort && awaitsListening(service) && watchedMs < START_UP_MAX_MS)
     return Math.min(doubledMs, Math.max(START_UP_READING_MS, CLOSED_PORT_SHARE * watchedMs));
   return Math.min(doubledMs, LATE_READING_MS);
@@ -98,6 +103,22 @@ export function mayCheckEarly(
 ): boolean {
   if (former === undefined) return true;
   return former.length > 0 && former.every(port => listening?.includes(port));
+}
+
+/**
+ * The `awaited` ports that still hold a new task back. The undeclared ones do not once the wait for them is
+ * over, or once the task has opened a port that its predecessor lacked: the release has then moved the port.
+ */
+export function stillAwaited(
+  spec: ServiceSpec,
+  awaited: readonly number[],
+  listening: readonly number[] | null,
+  isWaitOver: boolean,
+): readonly number[] {
+  const hasMoved = listening?.some(port => isRequestPort(port) && !awaited.includes(port));
+  return isWaitOver || hasMoved
+    ? awaited.filter(port => isDeclared(readService(spec), port))
+    : awaited;
 }
 
 /** Marks the task as not ready while an awaited port is closed. `listening` is null until it is known. */

@@ -73,6 +73,28 @@ t.test("run does not start with an empty volume in place of a local database", a
   });
 });
 
+t.test("a service that is seen to listen gets its new order only with new tasks", async t => {
+  const files = {
+    "compose.yaml": FILE.replace(
+      'never, volumes: ["/var',
+      'never, depends_on: [web], volumes: ["/var',
+    ),
+  };
+  const before = { Name: "shop_web", Labels: { "swarmd.compose": "true" } };
+  const services = [{ name: "shop_web", state: "ready", text: "", listening: [9000] }];
+  const orderAfter = async (steps: readonly object[]): Promise<string | undefined> => {
+    const answers = {
+      [STACK]: { ...STATUS, specs: [before], services },
+      [DEPLOY]: { ...PLAN, steps },
+    };
+    const { sent } = await compose(t, "up -d", answers, files);
+    return /"Name":"shop_web".*?"Order":"([\w-]+)"/.exec(JSON.stringify(sent))?.[1];
+  };
+  t.equal(await orderAfter([]), "stop-first");
+  const after = { ...before, TaskTemplate: { ContainerSpec: { Image: "web:2" } } };
+  t.equal(await orderAfter([{ name: "shop_web", before, after }]), "start-first");
+});
+
 t.test("the plan says what Docker's socket does not show", async t => {
   t.match((await compose(t, "up --dry-run")).out, /service proxy: Docker's socket shows only/);
 });

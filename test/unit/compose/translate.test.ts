@@ -438,27 +438,13 @@ t.test("the label of a host name gets the only port", async t => {
   t.equal(spec("two").Labels?.["swarmd.host"], "d.test");
 });
 
-t.test("a check of a process does not make a scheduler run twice", async t => {
-  const { spec } = await translated(
-    t,
-    `services:
-      beat: {build: ., healthcheck: {test: pgrep -f beat}}
-      fpm: {build: ., healthcheck: {test: [CMD, pgrep, fpm]}}
-      api: {build: ., healthcheck: {test: node check.js}, depends_on: [fpm]}`,
-  );
-  t.strictSame(
-    ["beat", "fpm", "api"].map(name => spec(name).UpdateConfig?.Order),
-    ["stop-first", "start-first", "start-first"],
-  );
-});
-
 t.test("a new task starts first only if two can run at once", async t => {
   const { spec, notes, request } = await translated(
     t,
     `services:
       web: {build: ., expose: [80, 53/udp, 90-92/tcp], volumes: ["uploads:/a"]}
       worker: {build: ., volumes: ["uploads:/a"]}
-      db: {image: db, healthcheck: {test: ready}}
+      db: {image: db, expose: [5432]}
       pg: {build: ./pg, expose: [5432], volumes: ["pg:/a"]}
       dump: {build: ./pg, volumes: ["pg:/a:ro"]}
       told: {image: db, deploy: {update_config: {order: start-first}}}
@@ -474,27 +460,6 @@ volumes: {uploads: {}, pg: {}}`,
     { service: "db", why: "writes to a volume at /var/db" },
     { service: "pg", why: "writes to a volume at /a", mayStartFirst: true },
   ]);
-});
-
-t.test("the signs of callers that decide the stored order stay those of 0.7", async t => {
-  const orders = {
-    "start-first": [
-      "labels: {swarmd.host: a.test:80}",
-      "healthcheck: {test: psql}",
-      "healthcheck: {test: test -n $$(curl localhost)}",
-      "healthcheck: {test: pgrep app}, deploy: {replicas: 2}",
-    ],
-    "stop-first": [
-      'labels: {traefik.enable: "true", traefik.http.routers.a.rule: "Host(`a.test`)"}',
-      "healthcheck: {test: celery inspect ping}",
-      "deploy: {replicas: 2}",
-    ],
-  };
-  for (const [order, forms] of Object.entries(orders))
-    for (const form of forms) {
-      const { spec } = await translated(t, `services:\n  app: {image: app, ${form}}`);
-      t.equal(spec("app").UpdateConfig?.Order, order, form);
-    }
 });
 
 t.test("a ready-made web server starts first, and may hide a broken program", async t => {

@@ -141,3 +141,26 @@ t.test("a task with data may open its port after the deadline", async t => {
   cluster.listening.set("app:2", [80]);
   t.match((await cluster.pass(15).history()).at(-1), "2 compose up, deployed");
 });
+
+t.test("a service that others depend on awaits undeclared ports too", async t => {
+  const awaited = async (web: ServiceForm, others: Record<string, ServiceForm>) => {
+    const cluster = new ProjectCluster();
+    cluster.listening.set("app:1", [9000, 9229, 41234]);
+    await cluster.up({ web, ...others });
+    await cluster.pass(10).up({ web: { ...web, image: "app:2" }, ...others });
+    return newest(cluster)?.awaitedPorts;
+  };
+  const front = { image: "front:1", after: "web" };
+  t.strictSame(await awaited({ startsFirst: true }, { front }), [9000]);
+  t.equal(await awaited({ startsFirst: true }, {}), undefined, "nobody calls it");
+  t.equal(await awaited({}, { front }), undefined, "stop-first");
+});
+
+t.test("the status of a project has the ports that its services were seen to open", async t => {
+  const status = await (await deployed()).call("stack.status", {
+    name: "shop",
+    release: 0,
+    withSpecs: true,
+  });
+  t.strictSame(status.services[0]?.listening, [80, 3000, 9001]);
+});

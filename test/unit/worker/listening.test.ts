@@ -29,6 +29,23 @@ t.test("a task runs when it listens on all awaited ports, also after a restart",
   t.strictSame(node.statuses.get("a"), running);
 });
 
+t.test("an undeclared port holds a task back, unless the release moves or drops it", async t => {
+  const secondsToRun = async (awaitedPorts: number[], listensAfterMs: Record<number, number>) => {
+    const node = await startedNode();
+    node.behaviours["web"] = { listensAfterMs };
+    await node.want({ ...WEB, task: { awaitedPorts } });
+    for (let seconds = 10; seconds <= 120; seconds += 10) {
+      await elapse(node.clock, 10_000);
+      if (node.statuses.get("a")?.state === "running") return seconds;
+    }
+    return null;
+  };
+  t.equal(await secondsToRun([9000], { 9000: 25_000, 9229: 1, 41234: 1 }), 30);
+  t.equal(await secondsToRun([9000], { 9001: 15_000 }), 20, "moved");
+  t.equal(await secondsToRun([7000, 9000], { 9000: 1 }), 70, "dropped");
+  t.equal(await secondsToRun([80, 9000], { 9001: 1 }), null, "a declared port must open");
+});
+
 t.test("another task runs at once, and reports its ports when it has them", async t => {
   const node = await startedNode();
   node.behaviours["web"] = { listensAfterMs: { 80: 25_000, 443: 25_000 } };

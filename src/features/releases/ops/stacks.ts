@@ -14,6 +14,7 @@ import type {
 } from "../../../model/answers/stack-views.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { withRegistryAuth } from "../../../model/service/edit-spec.ts";
+import { seenPorts } from "../../../model/service/listening.ts";
 import { sameService } from "../../../model/service/spec-equality.ts";
 import { apiSpecOf } from "../../../model/service/stopped-spec.ts";
 import { otherCodeText } from "../../../model/state/data-history.ts";
@@ -151,7 +152,8 @@ function statusOf(
         : { ...viewOf(view, release, nowMs), ...suspectsOf(view, release) },
     services: services.map(service => {
       const { state, text } = releaseProgressOf(view, service, nowMs);
-      return { name: service.spec.Name, state, text };
+      const listening = args.withSpecs && seenPorts(view.tasksOfService(service.id), nowMs);
+      return { name: service.spec.Name, state, text, ...(listening && { listening }) };
     }),
     runningJobs: runningJobs(view, args.name),
     files: currentOf(releasesOf(view, args.name))?.files,
