@@ -33,23 +33,40 @@ export function taskToBlame<T extends Pick<ApiTask, "CreatedAt" | "Status">>(
 }
 
 /** The errors and the end of that task's log. */
-export async function lastLines(
+export function lastLines(
   context: CliContext,
   service: string,
   { atMs }: ReleaseView,
 ): Promise<readonly string[]> {
+  return excerptOf(context, async signal => {
+    const tasks = await tasksOf(context, service);
+    return tasks === null
+      ? logOfRemoved(context, service, atMs)
+      : logOfTask(context, taskToBlame(tasks, atMs), signal);
+  });
+}
+
+/** The errors and the end of this task's log. */
+export function lastLinesOfTask(context: CliContext, task: ApiTask): Promise<readonly string[]> {
+  return excerptOf(context, signal => logOfTask(context, task, signal));
+}
+
+/** Null if the service does not exist. */
+export function tasksOf(context: CliContext, service: string): Promise<readonly ApiTask[] | null> {
+  const filters = JSON.stringify({ service: [service] });
+  return orNull(context.client().get<ApiTask[]>("/tasks", { filters }), [404]);
+}
+
+async function excerptOf(
+  context: CliContext,
+  read: (signal: AbortSignal) => Promise<string>,
+): Promise<readonly string[]> {
   const signal = AbortSignal.timeout(LOG_TIMEOUT_MS);
   try {
-    const filters = JSON.stringify({ service: [service] });
-    const tasks = await orNull(context.client().get<ApiTask[]>("/tasks", { filters }), [404]);
-    const log =
-      tasks === null
-        ? await logOfRemoved(context, service, atMs)
-        : await logOfTask(context, taskToBlame(tasks, atMs), signal);
-    return logExcerpt(log);
+    return logExcerpt(await read(signal));
   } catch (error) {
     if (!(error instanceof ApiError || signal.aborted)) throw error;
-    // The failure of the release matters more, and the command for the logs follows.
+    // The outcome of the release matters more than its log.
     if (signal.aborted) context.warn("Its host has not sent the log in time.");
     return [];
   }

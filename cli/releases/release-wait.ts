@@ -12,6 +12,7 @@ import { adviceOf, causesOf, findingText, printWarnings, progressLine } from "..
 import { OutcomeWatch } from "../outcome/watch.ts";
 import { lastLines } from "./failure-log.ts";
 import { ReleaseProgress } from "./release-progress.ts";
+import { WaitingLogs } from "./waiting-logs.ts";
 
 interface ReleaseWait extends WaitFlags {
   /** Absent if the leader judges the sites. */
@@ -49,6 +50,7 @@ export function waitForRelease(
   const operation = { kind: "release", before, isRollback, onlyStarts } as const;
   const watch = new OutcomeWatch(context, operation, { stack });
   const shown = new ReleaseProgress(stack, context.stdoutIsTty);
+  const logs = new WaitingLogs(context, stack);
   let [number, isTold] = [made, false];
   return follow(context, { afterwards, timeout, quiet }, async progress => {
     const { release: found } = await readRelease(context, stack, number);
@@ -71,6 +73,11 @@ export function waitForRelease(
       ...outcome.sites.filter(({ state }) => state === "waiting").map(findingText),
       ...(outcome.code === "deploying" ? siteNotes : []),
     ];
+    // After a failure, `tellFailure` has shown the logs.
+    if (outcome.state === "waiting" && !isTold && !quiet) {
+      const wait = { releasedAtMs: release?.atMs, awaitsSite: awaitedSites.length > 0 };
+      await logs.show(progress, outcome.services, wait);
+    }
     if (outcome.code !== "release-failed") shown.show(progress, outcome, awaitedSites);
     if (outcome.state === "failed") throw new CliError(endText(stack, release, outcome, wayBack));
     if (outcome.state === "waiting") return pending(stack, outcome, awaitedSites, timeout);

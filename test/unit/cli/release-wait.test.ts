@@ -1,7 +1,9 @@
-import t from "tap";
+import t, { type Test } from "tap";
 import { taskToBlame } from "../../../cli/releases/failure-log.ts";
 import { waitForRelease } from "../../../cli/releases/release-wait.ts";
 import type { ApiTask } from "../../../cli/types.ts";
+import type { ServiceCondition } from "../../../src/model/answers/service-report.ts";
+import { aReport, reporting } from "../../support/cli-answers.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
 const RELEASED_MS = 10;
@@ -62,5 +64,69 @@ t.test("a release whose visitors keep getting errors fails the command", async t
     "Release 2 is deployed, but visitors of shop_nginx get errors.",
     "See the logs: swarmd logs shop_api",
     "To go back: swarmd stack rollback shop",
+  ]);
+});
+
+function replica(ID: string, atMs: number, State: string, Slot = 1): object {
+  return {
+    ID,
+    Slot,
+    CreatedAt: new Date(atMs).toISOString(),
+    DesiredState: "running",
+    Status: { State, ContainerStatus: { ContainerID: ID } },
+    Spec: { ContainerSpec: { TTY: true } },
+  };
+}
+
+/** The lines about logs that a wait of `timeout` prints. */
+async function waitingLines(
+  t: Test,
+  timeout: string,
+  scene: { readonly condition: ServiceCondition; readonly siteNotes?: readonly string[] },
+  tasks: Readonly<Record<string, readonly object[]>>,
+): Promise<readonly string[]> {
+  const { condition, siteNotes } = scene;
+  const { socket, seen } = await fakeDaemon(t, {
+    "GET /swarmd/v1/stacks/shop": {
+      release: { number: 2, state: "deploying", atMs: RELEASED_MS, siteNotes },
+    },
+    ...reporting([aReport("shop_web", condition), aReport("shop_nginx")]),
+    "GET /tasks": () => tasks[/shop_(\w+)/.exec(seen.at(-1)?.url ?? "")?.[1] ?? ""] ?? [],
+    ...Object.fromEntries(["old", "a", "b", "c"].map(id => [`GET /tasks/${id}/logs`, id])),
+  });
+  const { err } = await runProgram(socket, [], (program, context) => {
+    const sleep = (): Promise<void> => context.sleep(5_000);
+    program.action(
+      async () => void (await waitForRelease({ ...context, sleep }, "shop", 2, { timeout })),
+    );
+  });
+  return err.split("\n").filter(line => /log of|^ {2}\|/i.test(line));
+}
+
+t.test("after a minute, the wait shows the logs of the new tasks that are late, once", async t => {
+  const old = replica("old", 1, "running");
+  const web = [
+    old,
+    replica("a", 11, "starting"),
+    replica("b", 12, "running", 2),
+    replica("c", 13, "starting", 3),
+  ];
+  const starting = { condition: "starting" } as const;
+  t.strictSame(await waitingLines(t, "55s", starting, { web }), []);
+  t.strictSame(await waitingLines(t, "5m", starting, { web }), [
+    "Still waiting. Log of web.1:",
+    '  | "a"',
+    "Still waiting. Log of web.3:",
+    '  | "c"',
+  ]);
+  t.strictSame(await waitingLines(t, "5m", starting, { web: [old] }), [], "no new container");
+});
+
+t.test("a wait for a site shows the logs of the changed services", async t => {
+  const scene = { condition: "working", siteNotes: ["shop.test answers with 500"] } as const;
+  const tasks = { web: [replica("a", 11, "running")], nginx: [replica("old", 1, "running")] };
+  t.strictSame(await waitingLines(t, "5m", scene, tasks), [
+    "Still waiting. Log of web.1:",
+    '  | "a"',
   ]);
 });
