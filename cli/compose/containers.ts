@@ -18,7 +18,7 @@ import {
   tasksWithWarnings,
 } from "./hosts.ts";
 import type { ProjectFlags } from "./open.ts";
-import { replicasOf } from "./replicas.ts";
+import { byReplica, replicasOf } from "./replicas.ts";
 import { type Deployed, openDeployed, openListed } from "./selection.ts";
 import { warnOfUnsentFiles } from "./unsent-files.ts";
 import { tellWrittenPaths, withContainerPath } from "./written-paths.ts";
@@ -55,10 +55,9 @@ interface IndexFlags {
 
 /** During a start-first update, a replica has two containers. */
 function newestOfEachReplica(tasks: readonly PlacedTask[]): PlacedTask[] {
-  const replaces = (a: PlacedTask, b: PlacedTask): boolean =>
-    (a.Slot || a.NodeID) === (b.Slot || b.NodeID) &&
-    Date.parse(a.CreatedAt) > Date.parse(b.CreatedAt);
-  return tasks.filter(task => !tasks.some(other => replaces(other, task)));
+  return byReplica(tasks).map(own =>
+    own.reduce((a, b) => (Date.parse(b.CreatedAt) > Date.parse(a.CreatedAt) ? b : a)),
+  );
 }
 
 /**
@@ -185,7 +184,8 @@ export async function top(
 ): Promise<void> {
   const { stack, chosen } = await openListed(context, project, names);
   const full = chosen.map(({ Name }) => Name);
-  const tasks = (await tasksWithWarnings(context, stack, full)).filter(isReachable);
+  const all = await tasksWithWarnings(context, stack, full);
+  const tasks = newestOfEachReplica(all.filter(isReachable));
   const answers = await Promise.allSettled(
     tasks.map(({ ID }) => context.client().get<Processes>(`/containers/${ID}/top`)),
   );

@@ -10,6 +10,7 @@ import { compareFiles, refuseHarms } from "./harms.ts";
 import { isReachable, placedTasks } from "./hosts.ts";
 import { scale, start } from "./lifecycle.ts";
 import { openProject, type ProjectFlags, specNamed, statusOf } from "./open.ts";
+import { byReplica } from "./replicas.ts";
 import { select, shortNames, withOrphans } from "./selection.ts";
 import { type UpFlags, up, withScales } from "./up.ts";
 
@@ -59,7 +60,7 @@ export async function upWithoutRecreating(
     const awaitsAll = flags.detach !== true || flags.wait === true;
     const lacksReplicas = (spec: NamedSpec): boolean =>
       runsContinuously(spec) &&
-      tasks.filter(task => task.service === spec.Name && isReachable(task)).length <
+      byReplica(tasks.filter(task => task.service === spec.Name && isReachable(task))).length <
         readService(spec).replicas;
     const awaited = others
       .filter(({ spec }) => awaitsAll || showsStop(spec) || lacksReplicas(spec))

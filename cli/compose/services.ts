@@ -2,6 +2,7 @@ import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { isProjectImage, listedImage } from "../../src/model/service/options/project-files.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { isTerminal } from "../../src/model/state/task-state.ts";
+import { SPARE_MESSAGE } from "../../src/model/text/spare-task.ts";
 import { IMAGE_LABEL } from "../compose-file/core/names.ts";
 import type { CliContext } from "../context.ts";
 import { formatPorts, imageOf } from "../format/columns.ts";
@@ -97,6 +98,15 @@ function hasStatus(
   return own.length === 0 || byReplica(own).some(hasExited);
 }
 
+/** Continues the status of a service while a release runs two versions of it. */
+function spareText(tasks: readonly PlacedTask[], outdated: readonly string[]): string {
+  const spare = tasks.find(
+    ({ Status, DesiredState }) => Status.Message === SPARE_MESSAGE && DesiredState === "running",
+  );
+  if (spare === undefined) return "";
+  return `, and the ${outdated.includes(spare.ID) ? "old" : "new"} version runs without traffic`;
+}
+
 export interface PsFlags extends ListFlags {
   readonly all?: boolean;
   readonly services?: boolean;
@@ -142,14 +152,14 @@ export async function ps(
   const rows = services.map(async (service): Promise<Row> => {
     const { Name = "" } = service.Spec;
     const { state = "", text = "" } = status.services.find(({ name }) => name === Name) ?? {};
-    const hosts = running
-      .filter(({ ServiceID }) => ServiceID === service.ID)
-      .map(({ host }) => host);
+    const ofService = running.filter(({ ServiceID }) => ServiceID === service.ID);
+    const hosts = ofService.map(({ host }) => host);
     return {
       service,
       stack,
       name: unscoped(stack, Name),
-      status: state === "failed" ? `failed: ${text}` : text,
+      status:
+        state === "failed" ? `failed: ${text}` : text + spareText(ofService, status.outdatedTasks),
       hosts: [...new Set(hosts)].sort(),
       ...(await worstOf(
         context,

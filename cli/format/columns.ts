@@ -5,6 +5,7 @@ import { readService } from "../../src/model/service/read-service.ts";
 import { completePort, isHostPort, targetKey } from "../../src/model/service/service-port.ts";
 import { type DesiredState, isWanted } from "../../src/model/state/task-state.ts";
 import { isWait, waitReason } from "../../src/model/state/wait-reasons.ts";
+import { SPARE_MESSAGE } from "../../src/model/text/spare-task.ts";
 import type { ApiInfo, ApiNode, ApiService, ApiTask } from "../types.ts";
 import { ago, capitalize, replicasText, shortId } from "./human.ts";
 import type { Column } from "./list.ts";
@@ -195,5 +196,6 @@ export function taskColumns(options: TaskColumnOptions): readonly Column<NamedTa
 
 /** A routine wait is not an error, so only the task's message has it. Empty if there is none. */
 function routineWaitOf({ DesiredState, Status: { Message = "" } }: ApiTask): string {
-  return isWanted(DesiredState as DesiredState) && isWait(Message) ? Message : "";
+  const isShown = isWait(Message) || Message === SPARE_MESSAGE;
+  return isWanted(DesiredState as DesiredState) && isShown ? Message : "";
 }

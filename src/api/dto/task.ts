@@ -4,6 +4,7 @@ import { readTaskStatus } from "../../model/node/node-report.ts";
 import { asGoJson, portDto, taskSpecDto } from "../../model/service/spec-json.ts";
 import { type Network, type Task, type TaskStatus, taskError } from "../../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../../model/state/task-state.ts";
+import { SPARE_MESSAGE } from "../../model/text/spare-task.ts";
 import { metaDto, optional, timeText } from "./common.ts";
 import { networkObjectDto } from "./network.ts";
 
@@ -11,6 +12,8 @@ import { networkObjectDto } from "./network.ts";
 export function taskDto(view: TaskView): object {
   const { task, spec, siteProblem = "" } = view;
   const err = [taskError(task), siteProblem].filter(text => text !== "").join("; ");
+  const isSpare = task.isSpare === true && task.status.state === "running";
+  const status = { ...task.status, err, ...(isSpare && { message: SPARE_MESSAGE }) };
   return {
     // A task that was taken over from swarm mode ran before its row was created. Clients sort by
     // `CreatedAt`, so show the earlier time.
@@ -27,7 +30,7 @@ export function taskDto(view: TaskView): object {
       "AssignedGenericResources",
       task.assignedGeneric.map(resource => asGoJson(GENERIC_RESOURCE, resource)),
     ),
-    Status: statusDto(readTaskStatus(task.status.state, { ...task.status, err })),
+    Status: statusDto(readTaskStatus(status.state, status)),
     DesiredState: task.desiredState,
     ...optional("NetworksAttachments", attachmentsDto(task, view.networks)),
     ...(view.job ? { JobIteration: optional("Index", task.jobIteration) } : {}),

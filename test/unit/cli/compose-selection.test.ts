@@ -10,6 +10,7 @@ import { anonymousVolume } from "../../../src/model/service/anonymous-volumes.ts
 import { databaseDirectories } from "../../../src/model/service/database-servers.ts";
 import { readService } from "../../../src/model/service/read-service.ts";
 import { showsStop, stopped } from "../../../src/model/service/stopped-spec.ts";
+import { SPARE_MESSAGE } from "../../../src/model/text/spare-task.ts";
 import {
   aReport,
   EMPTY_SHOP,
@@ -337,6 +338,33 @@ t.test("exec and cp take the newest version, even before it is ready", async t =
     t.match(seen.find(({ url }) => url.startsWith("/containers"))?.url, "new2", line);
   }
   t.match((await compose(t, "exec -T --index 1 web true", scene)).err, /earlier version of web/);
+});
+
+t.test("while two versions run, ps names the one without traffic, and top the new one", async t => {
+  const task = (ID: string, CreatedAt: string, spare: string) => ({
+    ID,
+    Slot: 1,
+    CreatedAt,
+    ServiceID: "shop_web",
+    DesiredState: "running",
+    Spec: {},
+    Status: { State: "running", Timestamp: CreatedAt, Message: ID === spare ? SPARE_MESSAGE : "" },
+  });
+  const scene = (spare: string) => ({
+    outdatedTasks: ["old"],
+    answers: { "GET /tasks": [task("old", "2026-01-01", spare), task("new", "2026-01-02", spare)] },
+  });
+  for (const spare of ["old", "new"])
+    t.match(
+      (await compose(t, "ps web", scene(spare))).out,
+      `${spare} version runs without traffic`,
+    );
+  t.match((await compose(t, "ps -a web", scene("old"))).out, /\nold .*gets no traffic/);
+  const { seen } = await compose(t, "top web", scene("new"));
+  t.strictSame(
+    seen.map(({ url }) => url).filter(url => url.endsWith("/top")),
+    ["/containers/new/top"],
+  );
 });
 
 t.test("cp reads from the last container of a stopped service, and writes to none", async t => {

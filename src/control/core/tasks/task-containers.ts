@@ -1,10 +1,11 @@
 import { SwarmError } from "../../../base/errors.ts";
 import { hasComposeName, hasRunName } from "../../../model/service/container-names.ts";
+import { readService } from "../../../model/service/read-service.ts";
 import { taskName } from "../../../model/service/task-context.ts";
 import type { Task } from "../../../model/state/rows.ts";
 import { compareByAge } from "../../../model/state/task-age.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
-import type { StateView } from "../../../model/state/view.ts";
+import { type StateView, specOfTask } from "../../../model/state/view.ts";
 
 /** Names listed in an error. */
 const MAX_CANDIDATES = 8;
@@ -12,9 +13,10 @@ const MAX_CANDIDATES = 8;
 /**
  * Finds a task by its container's name (`web.2.<task id>`), a prefix of that name (`web.2`, `web`), its
  * compose name, its id, or a prefix of the container id. As in Docker, a name wins over an id prefix.
- * Among several matches, running tasks that should run win. Next come running tasks that are stopping on
- * a ready node, because their successors do not run yet. Returns null if none matches. Throws
- * invalid_argument if several are left.
+ * In a compose project, a container hides the one that it replaces as soon as it has a process, because
+ * `up -d` returns then. Among several matches, running tasks that should run win. Next come running tasks
+ * that are stopping on a ready node, because their successors do not run yet. Returns null if none matches.
+ * Throws invalid_argument if several are left.
  */
 export function findTaskContainer(
   view: StateView,
@@ -33,7 +35,7 @@ export function findTaskContainer(
   const byPrefix = (task: Task): boolean => task.status.containerId.startsWith(ref);
   const byId = (task: Task): boolean => task.id === ref || task.status.containerId === ref;
   const test = [byId, byTask, byCompose, byRun].find(matches => tasks.some(matches)) ?? byPrefix;
-  const matches = lastOfEachContainer(tasks.filter(test));
+  const matches = withoutReplaced(view, lastOfEachContainer(tasks.filter(test)));
   const alive = matches.filter(task => !isTerminal(task.status.state));
   const wanted = alive.filter(task => isWanted(task.desiredState));
   const isRunning = (task: Task): boolean => task.status.state === "running";
@@ -58,6 +60,21 @@ export function findTaskContainer(
   const list = names.slice(0, MAX_CANDIDATES).join(", ");
   const text = `${ref} is ambiguous, it matches: ${list}${more}`;
   throw new SwarmError("invalid_argument", text, { by: test === byPrefix ? "id" : "name" });
+}
+
+function withoutReplaced(view: StateView, tasks: readonly Task[]): readonly Task[] {
+  const successors = tasks.filter(
+    task =>
+      isWanted(task.desiredState) &&
+      !isTerminal(task.status.state) &&
+      task.status.pid > 0 &&
+      readService(specOfTask(view, task)?.spec).isCompose,
+  );
+  const replaces = (next: Task, task: Task): boolean =>
+    next.serviceId === task.serviceId &&
+    (next.slot || next.nodeId) === (task.slot || task.nodeId) &&
+    next.specVersion > task.specVersion;
+  return tasks.filter(task => !successors.some(next => replaces(next, task)));
 }
 
 /** The newest task of each container. The tasks of a compose service reuse one container. */

@@ -97,9 +97,11 @@ export function commandsBefore(
   for (const serviceId of new Set(tasks.map(task => task.serviceId))) {
     const { name, backup } = readService(view.table("services").get(serviceId)?.spec);
     if (backup.before === null) continue;
-    const task = tasks.find(
+    // During a release, the version that has the traffic is the one that fits the data.
+    const running = tasks.filter(
       task => task.serviceId === serviceId && task.status.state === "running",
     );
+    const task = running.find(({ isSpare }) => !isSpare) ?? running[0];
     if (task === undefined) return `${name} has no running task for ${BEFORE_LABEL}`;
     commands.push({ service: name, containerId: task.status.containerId, command: backup.before });
   }
