@@ -29,6 +29,13 @@ export function siteRetryMs(waitedMs: number): number {
   return Math.min(2_000, Math.max(250, waitedMs / 8));
 }
 
+// Maintenance
+
+/** For this long after a release, the errors of a site that leaves maintenance roll the release back. */
+export const MAINTENANCE_MS = 60 * MS_PER_MINUTE;
+/** For this long, a program's 503 with `Retry-After` is not an error. */
+export const PLANNED_OUTAGE_MS = 10 * MS_PER_MINUTE;
+
 // The errors of visitors
 
 /** Hosts report the requests of this many minutes. */

@@ -159,10 +159,14 @@ export function refusals(): number {
   return Number(/^Tcp:(?: -?\d+){6} (\d+)/m.exec(readFileSync("/proc/net/snmp", "utf8"))?.[1]);
 }
 
-/** A program that answers with its name and the request's headers. `/status/N` sets the status. */
+/**
+ * A program that answers with its name and the request's headers. `/status/N` sets the status, and
+ * `/later` adds `Retry-After`.
+ */
 export function echoAt(name: string, last: number): Promise<SiteRoute> {
   const server = createServer(({ url = "", headers }, response) => {
     response.statusCode = Number(/\/status\/(\d+)/.exec(url)?.[1] ?? 200);
+    if (url.includes("/later")) response.setHeader("Retry-After", "60");
     response.end(`${name} ${url} ${JSON.stringify(headers)}`);
   });
   return routeTo(server, last);

@@ -255,6 +255,27 @@ t.test("a reading up to now has a failure that has just followed another reading
   t.match(sites.find(one => one.site === site)?.failures?.at(-1), { path });
 });
 
+t.test("a program's 503 with Retry-After is not counted, but the proxy's own is", async t => {
+  const site = "planned.example.com";
+  const [planned, refused] = ["/status/503/later", "/closed/"];
+  rig.set(site, PEM, shop, { ...shop, path: "/closed", users: { salt: "", hashes: [] } });
+  await answers(`https://${site}${planned}`, 503);
+  // A GET and a POST take different ways through the proxy.
+  await visit(`https://${site}${planned}`, { method: "POST" }, "a body");
+  for (const path of ["/", "/status/503", "/status/500/later"])
+    await visit(`https://${site}${path}`);
+  const { status, headers } = await visitWithHeaders(`https://${site}${refused}`);
+  t.strictSame([status, headers["retry-after"]], [503, "60"]);
+  await rig.logged(site, ({ path }) => path === refused);
+  const { sites } = await rig.proxy.recentTraffic({ isUpToNow: true });
+  const counted = (key: string) => {
+    const { requests, errors, failures } = sites.find(one => one.site === key) ?? {};
+    return [requests, errors, failures?.map(({ path }) => path)];
+  };
+  t.strictSame(counted(site), [3, 2, ["/status/503", "/status/500/later"]]);
+  t.strictSame(counted(`${site}/closed`), [1, 1, [refused]]);
+});
+
 t.test("a connection that an old process keeps gets new rules", async t => {
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   t.equal((await visit(`https://${SHOP}/`, { agent })).status, 200);

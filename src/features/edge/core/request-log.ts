@@ -87,9 +87,21 @@ export const OWN_ANSWER = {
   ],
 } as const;
 
+const PLANNED = "planned";
+
 /**
- * The groups of a log line: the key of `OWN_ANSWERS`, TLS server name, time, addresses, status, bytes,
- * duration, termination code (`--` for a normal end), method, host name and path.
+ * Marks a program's 503 with `Retry-After` in the log, and counts it for its site (planned-outages.ts). The
+ * proxy's own 503 has that header too.
+ */
+export const PLANNED_RULES = [
+  `  http-response set-var(txn.own) str(${PLANNED}) if { status 503 } { res.hdr(retry-after) -m found } ` +
+    `!{ res.hdr(${OWN_HEADER}) -m found }`,
+  `  http-response sc-inc-gpc0(0) if { var(txn.own) -m str ${PLANNED} }`,
+] as const;
+
+/**
+ * The groups of a log line: the key of `OWN_ANSWERS` or `PLANNED`, TLS server name, time, addresses, status,
+ * bytes, duration, termination code (`--` for a normal end), method, host name and path.
  * STORED(0.2): a proxy that release 0.2 has started writes only the part after the arrow.
  */
 const LINE = /^(?:(\S+) (\S+) > )?(\d+) (\S+) (-?\d+) (\d+) \+?(-?\d+) (..) (\S+) (\S+) (.*)$/;
@@ -125,6 +137,8 @@ export interface SampledRequest extends EdgeRequest {
   readonly failure: "program" | "abandoned" | "proxy" | null;
   /** The visitor has given up, after `SHORT_WAIT_MS` or longer. */
   readonly isUnanswered?: boolean;
+  /** The program has answered with 503 and `Retry-After`. */
+  readonly isPlanned?: boolean;
 }
 
 /** The requests after a time, the oldest first. Only the end of the log is parsed. */
@@ -136,7 +150,8 @@ export function readSample(log: string, afterMs: number): readonly SampledReques
     if (request === null || own === "maintenance") continue;
     if (request.atMs <= afterMs) break;
     const isUnanswered = CLIENT_LEFT.test(end) && request.durationMs >= SHORT_WAIT_MS;
-    requests.push({ ...request, host, failure: failureOf(request, own, end), isUnanswered });
+    const failure = failureOf(request, own, end);
+    requests.push({ ...request, host, failure, isUnanswered, isPlanned: own === PLANNED });
   }
   return requests.reverse();
 }
@@ -148,7 +163,7 @@ function failureOf(
 ): SampledRequest["failure"] {
   if (CLIENT_LEFT.test(end)) return durationMs >= LONG_WAIT_MS ? "abandoned" : null;
   if (!isErrorStatus(status)) return null;
-  return own === NONE && end === "--" ? "program" : "proxy";
+  return (own === NONE || own === PLANNED) && end === "--" ? "program" : "proxy";
 }
 
 function readLine(line: string, wanted: string): EdgeRequest | null {

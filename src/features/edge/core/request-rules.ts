@@ -1,7 +1,7 @@
 import { HEALTH_PATH } from "../../../model/state/edge.ts";
 import { healthRules, MUST_REACH } from "./health-path.ts";
 import { type Flag, MAPS, type MapName, NO_VALUE, ROUTE_FIELDS, RULES } from "./maps.ts";
-import { OWN_ANSWER } from "./request-log.ts";
+import { OWN_ANSWER, PLANNED_RULES } from "./request-log.ts";
 import { TRAFFIC_TABLE } from "./traffic.ts";
 
 /**
@@ -95,12 +95,18 @@ export class RequestRules {
       "  http-request add-header X-Forwarded-Proto %[var(txn.scheme)]",
       "  http-request add-header X-Forwarded-Host %[req.hdr(host)]",
       ...this.#login(),
+      ...PLANNED_RULES,
     ];
   }
 
   /** For requests that have passed the front of an old process. */
   successor(): readonly string[] {
-    return [...this.#routeLookup(), "  http-request set-var(txn.client) req.hdr(x-real-ip)", COUNT];
+    return [
+      ...this.#routeLookup(),
+      "  http-request set-var(txn.client) req.hdr(x-real-ip)",
+      COUNT,
+      ...PLANNED_RULES,
+    ];
   }
 
   back(): readonly string[] {

@@ -6,16 +6,25 @@ export const TRAFFIC_TABLE = "traffic";
 
 export const TRAFFIC_SECTION = [
   `backend ${TRAFFIC_TABLE}`,
-  `  stick-table type string len ${TRAFFIC_KEY_MAX} size 100k store conn_cur,http_req_cnt,http_fail_cnt`,
+  `  stick-table type string len ${TRAFFIC_KEY_MAX} size 100k store conn_cur,http_req_cnt,http_fail_cnt,gpc0`,
 ] as const;
 
+export interface SiteCounters extends SiteTraffic {
+  /** How many of the errors were planned (planned-outages.ts). Absent: none. */
+  readonly planned?: number;
+}
+
 /** Reads the answer to `show table`. */
-export function readTraffic(table: string): readonly SiteTraffic[] {
-  return [...table.matchAll(/^\S+ key=(\S+)(.*)$/gm)].map(([, key = "", counters = ""]) => ({
-    site: key.replaceAll("\\", ""),
-    requests: Number(/ http_req_cnt=(\d+)/.exec(counters)?.[1] ?? 0),
-    errors: Number(/ http_fail_cnt=(\d+)/.exec(counters)?.[1] ?? 0),
-  }));
+export function readTraffic(table: string): readonly SiteCounters[] {
+  return [...table.matchAll(/^\S+ key=(\S+)(.*)$/gm)].map(([, key = "", counters = ""]) => {
+    const planned = Number(/ gpc0=(\d+)/.exec(counters)?.[1] ?? 0);
+    return {
+      site: key.replaceAll("\\", ""),
+      requests: Number(/ http_req_cnt=(\d+)/.exec(counters)?.[1] ?? 0),
+      errors: Number(/ http_fail_cnt=(\d+)/.exec(counters)?.[1] ?? 0),
+      ...(planned > 0 && { planned }),
+    };
+  });
 }
 
 /** The number of open requests to each site. */

@@ -147,7 +147,8 @@ export class TrafficMeter {
   #update(sliceMs = SLICE_MS): Promise<void> {
     const update = async (): Promise<void> => {
       const { pid, table } = await this.#deps.proxy.traffic();
-      if (pid !== 0) this.#counter.see({ pid, sites: readTraffic(table) });
+      if (pid !== 0)
+        this.#counter.see({ pid, sites: readTraffic(table) }, this.#deps.clock.monoMs());
       if (this.#deps.clock.monoMs() - this.#readAtMs >= sliceMs)
         await this.#endSlice(readOpenRequests(table));
     };
@@ -175,7 +176,8 @@ export class TrafficMeter {
       siteAt(host, path)?.slice(0, TRAFFIC_KEY_MAX),
     );
     for (const [site, { requests, errors }] of grown) {
-      const own = bySite.get(site) ?? [];
+      const countsPlanned = this.#counter.outages.isOverdue(site);
+      const own = (bySite.get(site) ?? []).filter(({ isPlanned }) => countsPlanned || !isPlanned);
       // The counters count a request when it begins, but the log has it only when it has ended.
       const ended = requests + (wasOpen.get(site) ?? 0) - (open.get(site) ?? 0);
       const slice = {
