@@ -30,7 +30,8 @@ export function StackReleases({ stack, picture, version }: Props) {
   const stale = <Stale what="The releases" answer={answer} />;
   if (!answer.last?.releases.length) return stale;
   const { releases, current, outside } = answer.last;
-  const stateText = ({ number, state }: ReleaseView): string => {
+  const stateText = ({ number, state, isUnproven }: ReleaseView): string => {
+    if (isUnproven) return number === current ? "current, not proven" : "not proven";
     if (number !== current || state !== "deployed") return state;
     return outside === null ? "current" : "current, with changes";
   };

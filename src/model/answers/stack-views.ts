@@ -38,6 +38,8 @@ export interface ReleaseView
   readonly overdue?: { readonly service: string; readonly reason: string };
   /** Set if the release is deployed, but one of its sites is worse than before. */
   readonly blame?: Blame;
+  /** Set if the release is deployed, but a site has been in maintenance since. */
+  readonly isUnproven?: true;
   /**
    * Set if the data was backed up just before this release: the number of the release that ran then.
    * `rollback --data` can return to it.

@@ -41,15 +41,33 @@ export function isRollbackTarget(release: ReleaseFields): boolean {
   return release.state === "deployed" || (release.state === "replaced" && isUndo(release));
 }
 
+/** Whether a site has been in maintenance since the release, so that nobody knows whether it works. */
+export function isUnproven(release: ReleaseFields | undefined): boolean {
+  return release?.sites?.unproven !== undefined;
+}
+
+/** Whether the release is unproven, and has neither failed nor been replaced. */
+export function awaitsProof(release: ReleaseFields | undefined): boolean {
+  return release?.state === "deployed" && isUnproven(release);
+}
+
+/** Whether the release has ended, but its site has failed after its maintenance, and a rollback is due. */
+export function hasFailedLate({ state, sites }: ReleaseFields): boolean {
+  return state === "deployed" && sites?.failure !== undefined;
+}
+
 /**
  * The release to which the stack returns if its last release fails. Releases from before an undo are
  * skipped, because their code does not fit the data. So are those from before a release in the state
- * `down`, which means that the project stayed down for an hour: nobody expects them to return.
+ * `down`, which means that the project stayed down for an hour: nobody expects them to return. An unproven
+ * release is the last resort.
  */
 export function fallbackOf(releases: readonly Release[]): Release | undefined {
   const earlier = releases.slice(0, -1);
   const start = Math.max(0, releases.findLastIndex(isUndo), earlier.findLastIndex(isDown));
-  return lastTargetOf(earlier.slice(start), releases.at(-1));
+  const candidates = earlier.slice(start);
+  const proven = candidates.filter(release => !isUnproven(release));
+  return lastTargetOf(proven, releases.at(-1)) ?? lastTargetOf(candidates, releases.at(-1));
 }
 
 /**

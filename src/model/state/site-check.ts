@@ -45,6 +45,8 @@ export const PHP_ERROR = 1_001;
 export const BAD_REQUEST = 400;
 
 export const NOT_FOUND = 404;
+/** The status of a program that is starting, or in maintenance mode. */
+export const UNAVAILABLE = 503;
 
 /** For the message about a checked page that has turned from 2xx to a closure (`isClosure`). */
 export const CLOSURE_ADVICE =
@@ -118,7 +120,7 @@ export type SiteCondition =
 export function conditionOf(status: number): SiteCondition {
   if (isAnswer(status)) return isRefusal(status) ? "refusing" : "working";
   if (status === NO_ANSWER) return "silent";
-  return status === 502 || status === 503 ? "unavailable" : "error";
+  return status === 502 || status === UNAVAILABLE ? "unavailable" : "error";
 }
 
 /** Describes an answer for users. It omits the checked path, which may contain a token. */
@@ -174,6 +176,12 @@ export interface ReleaseSites {
   readonly blame?: Blame;
   /** The sites that gave 2xx before the release, and now redirect elsewhere, or give 401 or 429. */
   readonly turnedAway?: readonly { readonly service: string; readonly reason: string }[];
+  /** The sites that were in maintenance at the end of the release, and have not answered since. */
+  readonly inMaintenance?: readonly string[];
+  /** Set while the release is not proven because of them. Their errors can roll it back until `untilMs`. */
+  readonly unproven?: { readonly untilMs: number };
+  /** Set while a site fails after its maintenance, if that cannot roll the release back. */
+  readonly lateFault?: Blame;
 }
 
 /** A site that a release has made worse, but not badly enough to roll the release back. */

@@ -22,7 +22,7 @@ import type {
   ReleaseFields,
   ReleaseState,
 } from "../../../model/state/release-rows.ts";
-import { currentOf, fallbackOf, releasesOf } from "../../../model/state/releases.ts";
+import { currentOf, fallbackOf, hasFailedLate, releasesOf } from "../../../model/state/releases.ts";
 import { authorOf } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { dataHistory } from "../../backups/core/project-record.ts";
@@ -266,6 +266,7 @@ export function appendRelease(
     } as const;
     changes.push(patchOf("releases", last, fields));
   }
+  if (last && hasFailedLate(last)) changes.push(patchOf("releases", last, { state: "replaced" }));
   if (last?.state === "down") {
     const state = stateAfterDown(earlier, inherited.length === 0);
     changes.push(patchOf("releases", last, { state }));

@@ -1,7 +1,12 @@
 import { MS_PER_DAY } from "../../../base/units.ts";
 import { releaseCode } from "../../../model/service/code.ts";
 import type { ReleaseFields } from "../../../model/state/release-rows.ts";
-import { isRollbackTarget, lastDownOf, savedData } from "../../../model/state/releases.ts";
+import {
+  isRollbackTarget,
+  isUnproven,
+  lastDownOf,
+  savedData,
+} from "../../../model/state/releases.ts";
 
 /** Which releases the history keeps. Their images and backups stay with them. */
 
@@ -45,6 +50,7 @@ export function keptReleases(all: readonly Dated[], nowMs: number): ReadonlySet<
     ...all.slice(-KEPT_RELEASES),
     ...deployed.slice(1 - KEPT_RELEASES),
     ...lastOfEachCode.slice(-2),
+    ...deployed.filter(release => !isUnproven(release)).slice(-1),
     ...undoable,
     ...all.filter(({ number }) => targets.has(number)),
   ]);

@@ -10,7 +10,7 @@ import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { withStateOf } from "../../../model/service/stopping.ts";
 import { SUSPECTED_MS } from "../../../model/sites/thresholds.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
-import { fallbackOf, releasesOf } from "../../../model/state/releases.ts";
+import { awaitsProof, fallbackOf, isUnproven, releasesOf } from "../../../model/state/releases.ts";
 import { authorOf, type Service, type Task } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { overdueUpdateText } from "../../../model/state/update-text.ts";
@@ -74,8 +74,10 @@ function releaseFinding(
   const cause = failure === undefined ? "" : `${failure.service}: ${failure.reason}`;
   const detail = [cause, ...keptImageNotes(release)].join(". ");
   const command = `swarmd stack ps ${stack}`;
-  if (state === "failed" && !isWorking(view, release, nowMs))
+  // The services of an unproven release work, and no command has reported the failure of its site.
+  if (state === "failed" && (isUnproven(release) || !isWorking(view, release, nowMs)))
     return { level: "urgent", text: `${name} failed`, detail, command };
+  if (awaitsProof(release)) return unprovenFinding(view, release);
   if (state !== "rolled back") return turnedAwayFinding(view, release);
   const broken = release.watched.filter(service =>
     failsAfterRollback(view, release, service, nowMs),
@@ -88,6 +90,26 @@ function releaseFinding(
     text: `${name} was rolled back, and release ${returnsTo} fails too`,
     detail: [detail, ...remedies.sentences].join(". "),
     command: remedies.command,
+  };
+}
+
+/** A note while a site is in maintenance, and a problem if it fails afterwards without a rollback. */
+function unprovenFinding(
+  view: StateView,
+  { stack, number, sites }: Release,
+): Omit<Finding, "kind"> {
+  const name = `Release ${number} of ${stack}`;
+  const { lateFault, inMaintenance = [] } = sites ?? {};
+  if (lateFault === undefined) {
+    const detail = `${listed(inMaintenance)} must leave maintenance and answer`;
+    return { level: "note", text: `${name} is not proven`, detail, command: "swarmd edge ls" };
+  }
+  const before = fallbackOf(releasesOf(view, stack));
+  return {
+    level: "urgent",
+    text: `${name} does not work, and was not rolled back`,
+    detail: lateFault.reason + (before ? `. To go back: ${rollbackCommand(before)}` : ""),
+    command: `swarmd logs ${lateFault.service}`,
   };
 }
 

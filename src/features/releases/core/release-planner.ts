@@ -16,7 +16,13 @@ import {
   type PlannerCache,
 } from "../../../model/state/planner.ts";
 import type { Release, ReleaseFailure } from "../../../model/state/release-rows.ts";
-import { currentOf, fallbackOf, isDown, releasesOf } from "../../../model/state/releases.ts";
+import {
+  currentOf,
+  fallbackOf,
+  hasFailedLate,
+  isDown,
+  releasesOf,
+} from "../../../model/state/releases.ts";
 import { authorOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { updateText } from "../../../model/state/update-text.ts";
@@ -40,19 +46,19 @@ export class ReleasePlanner implements Planner, PlannerCache {
   readonly name = "releases";
   readonly keysAreIndependent = true;
   readonly caches = [this];
-  /** The stacks of the releases that are deploying, by release id. */
+  /** The stacks of the releases that are deploying or have failed late, by release id. */
   readonly #watched = new Map<string, string>();
 
   reset(view: StateView): void {
     this.#watched.clear();
-    for (const { id, stack, state } of view.table("releases").all()) {
-      if (state === "deploying") this.#watched.set(id, stack);
+    for (const release of view.table("releases").all()) {
+      if (isUndecided(release)) this.#watched.set(release.id, release.stack);
     }
   }
 
   observe(event: RowEvent): void {
     if (event.table !== "releases") return;
-    if (event.after?.state === "deploying") this.#watched.set(event.id, event.after.stack);
+    if (event.after && isUndecided(event.after)) this.#watched.set(event.id, event.after.stack);
     else this.#watched.delete(event.id);
   }
 
@@ -87,6 +93,10 @@ export class ReleasePlanner implements Planner, PlannerCache {
   }
 }
 
+function isUndecided(release: Release): boolean {
+  return release.state === "deploying" || hasFailedLate(release);
+}
+
 /** Deletes the releases. The newest goes last, because it tells whether the others are still wanted. */
 export function forget(releases: readonly Release[]): readonly Change[] {
   return releases.map(({ id }) => ({ op: "delete", table: "releases", id }));
@@ -100,6 +110,7 @@ function planOutcome(
   ctx: PlanContext,
 ): Plan {
   if (last.state === "rolled back") return planLateRollbacks(view, releases, ctx);
+  if (hasFailedLate(last)) return planSiteFailure(view, releases, ctx) ?? EMPTY_PLAN;
   if (last.state !== "deploying") return EMPTY_PLAN;
   const results = watchedProgress(view, last, ctx);
   const failed = results.filter(({ state }) => state === "failed");
@@ -114,16 +125,9 @@ function planOutcome(
   }
   if (results.every(({ state }) => state === "ready")) {
     // The services work, so the check of the sites decides. `isOpen` means that it has no result yet.
-    const { failure, isOpen } = last.sites ?? {};
-    if (failure)
-      return planFailure(
-        view,
-        releases,
-        failure,
-        { failed: [failure.service], site: failure.service },
-        ctx,
-      );
-    if (isOpen) return EMPTY_PLAN;
+    const ofSites = planSiteFailure(view, releases, ctx);
+    if (ofSites) return ofSites;
+    if (last.sites?.isOpen) return EMPTY_PLAN;
     // If another client has changed a watched service meanwhile, the release is not proven to work.
     const watched = last.services.filter(spec => last.watched.includes(spec.Name));
     const state = results.length < watched.length ? "replaced" : "deployed";
@@ -131,6 +135,23 @@ function planOutcome(
   }
   const times = results.map(({ wakeAtMs = null }) => wakeAtMs);
   return { ...EMPTY_PLAN, wakeAtMs: times.reduce(earliest, null) };
+}
+
+/** Undefined unless a site has failed the last release. */
+function planSiteFailure(
+  view: StateView,
+  releases: readonly Release[],
+  ctx: PlanContext,
+): Plan | undefined {
+  const { failure } = releases.at(-1)?.sites ?? {};
+  if (failure === undefined) return undefined;
+  return planFailure(
+    view,
+    releases,
+    failure,
+    { failed: [failure.service], site: failure.service },
+    ctx,
+  );
 }
 
 /** Whether the services of a release work now. A release that has failed may start working later. */

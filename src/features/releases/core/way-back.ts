@@ -5,7 +5,7 @@ import { needsOfRollback } from "../../../images/core/needs.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import type { Change } from "../../../model/state/change.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
-import { fallbackOf, releasesOf } from "../../../model/state/releases.ts";
+import { fallbackOf, hasFailedLate, releasesOf } from "../../../model/state/releases.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { missingNetworks } from "./down.ts";
 import { withOutsideChanges } from "./history.ts";
@@ -31,7 +31,8 @@ export function needsPreparation(
 /** The specs whose images and networks the release's rollback is waiting for. Null if it is not waiting. */
 export function specsToPrepare(view: StateView, release: Release): readonly NamedSpec[] | null {
   const { state, wayBack, stack } = release;
-  if (state !== "deploying" || wayBack?.state !== "preparing") return null;
+  const isFailing = state === "deploying" || hasFailedLate(release);
+  if (!isFailing || wayBack?.state !== "preparing") return null;
   const releases = releasesOf(view, stack);
   const target = fallbackOf(releases);
   const specs = target ? specsToRestore(view, withOutsideChanges(releases, target), release) : [];

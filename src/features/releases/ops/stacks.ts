@@ -19,7 +19,7 @@ import { sameService } from "../../../model/service/spec-equality.ts";
 import { apiSpecOf } from "../../../model/service/stopped-spec.ts";
 import { otherCodeText } from "../../../model/state/data-history.ts";
 import type { Provenance, Release } from "../../../model/state/release-rows.ts";
-import { currentOf, releasesOf } from "../../../model/state/releases.ts";
+import { awaitsProof, currentOf, releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { isDirectory } from "../../../model/volumes/directories.ts";
@@ -76,9 +76,13 @@ function dataOf({ view }: OperationContext, { name }: Named): ProjectData {
   };
 }
 
+const UNPROVEN_NOTE = "the release is not proven: swarmd judges it when the maintenance ends";
+
 function viewOf(view: StateView, release: Release, nowMs: number): ReleaseView {
   const overdue = overdueOf(view, release, nowMs);
   const { number, origin, by, changes, state, returnsTo, failure, createdAtMs: atMs } = release;
+  const lacksProof = awaitsProof(release);
+  const siteNotes = [...(release.sites?.notes ?? []), ...(lacksProof ? [UNPROVEN_NOTE] : [])];
   const others = release.dataBefore?.history?.others ?? [];
   return {
     number,
@@ -93,7 +97,8 @@ function viewOf(view: StateView, release: Release, nowMs: number): ReleaseView {
     ...(failure && { failure }),
     ...(overdue && { overdue }),
     ...(release.traffic && { traffic: release.traffic }),
-    ...(release.sites?.notes?.length && { siteNotes: release.sites.notes }),
+    ...(siteNotes.length > 0 && { siteNotes }),
+    ...(lacksProof && { isUnproven: true }),
     ...(release.sites?.blame && { blame: release.sites.blame }),
     ...(release.dataBefore && { hasDataOf: release.dataBefore.release }),
     ...(release.dataBefore && { savedAtMs: release.dataBefore.atMs }),

@@ -1,6 +1,5 @@
 import { sleep } from "../../../base/clock.ts";
 import { readService } from "../../../model/service/read-service.ts";
-import { siteChecks } from "../../../model/service/site-checks.ts";
 import { isStopped } from "../../../model/service/stopping.ts";
 import { nextHealth, type SiteHealth } from "../../../model/sites/health.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
@@ -73,7 +72,7 @@ export class PageWatch {
     const { store, clock } = this.#deps;
     const { id, spec } = service;
     const owner = { service: spec.Name, stack: stackOf(spec.Labels) };
-    if (siteChecks(store.view, spec).length === 0) this.#forget(page => page.service === spec.Name);
+    if (readService(spec).hostCheck === null) this.#forget(page => page.service === spec.Name);
     const answers = await askService(this.#deps, service, () => true, signal);
     let isSettled = answers !== null;
     for (const { check, status } of answers ?? []) {

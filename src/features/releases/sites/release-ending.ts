@@ -26,11 +26,13 @@ import {
   NO_ANSWER,
   type ReleaseSites,
   showsLockout,
+  UNAVAILABLE,
 } from "../../../model/state/site-check.ts";
 import { mayBeMigrating } from "../../../orchestrator/core/migrations.ts";
 import { isDisturbed, lastStartMs } from "../../edge/core/disturbance.ts";
 import { askLatestTraffic, type LatestTraffic, trafficOf } from "../../edge/core/site-traffic.ts";
-import { askStack, type CheckResult } from "./answers.ts";
+import { answeredSites, askStack, type CheckResult } from "./answers.ts";
+import { asUnproven, provenBefore, sitesBehindPage } from "./core/maintenance.ts";
 import type { JudgeDeps } from "./update-judge.ts";
 
 /**
@@ -88,8 +90,33 @@ export class ReleaseEnding {
       if (answers.length === 0 || !answers.every(({ status }) => isAnswer(status))) return own;
       return [own, this.#visitorFinding(before, service, latest) ?? []].flat();
     });
-    const next = withFindings(before, all === null ? [SILENT_HOST] : findings);
+    const judged = withFindings(before, all === null ? [SILENT_HOST] : findings);
+    const next =
+      judged.isOpen || judged.failure ? judged : this.#withMaintenance(release, judged, all ?? []);
     return deepEqual(next, before) ? null : next;
+  }
+
+  /** Adds the sites that could not be judged, because they are in maintenance (core/maintenance.ts). */
+  #withMaintenance(
+    release: Release,
+    sites: ReleaseSites,
+    all: readonly { readonly service: Service; readonly answers: readonly CheckResult[] }[],
+  ): ReleaseSites {
+    const { store, clock } = this.#deps;
+    const { view } = store;
+    const inMaintenance = all.flatMap(({ service, answers }) => {
+      // Another name of the same program may have answered.
+      const answered = answeredSites(view, service, answers);
+      return [
+        ...answers.filter(({ status }) => status === UNAVAILABLE).map(({ check }) => check.site),
+        ...sitesBehindPage(view, service).filter(site => !answered.includes(site)),
+      ];
+    });
+    if (inMaintenance.length === 0) return sites;
+    const next = { ...sites, inMaintenance };
+    // If a rollback were unproven, the next failure would return to the release that the user has just left.
+    if (isRollbackOrRestore(release)) return next;
+    return asUnproven(next, provenBefore(view, release), clock.nowMs());
   }
 
   /**

@@ -2,6 +2,7 @@ import { sleep } from "../../../base/clock.ts";
 import { siteChecks, siteKeys } from "../../../model/service/site-checks.ts";
 import { siteRetryMs } from "../../../model/sites/thresholds.ts";
 import { knownShare } from "../../../model/sites/visitor-errors.ts";
+import type { Change } from "../../../model/state/change.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import { currentOf, fallbackOf, lastDownOf, releasesOf } from "../../../model/state/releases.ts";
 import {
@@ -13,6 +14,8 @@ import type { StateView } from "../../../model/state/view.ts";
 import { stopsServices } from "../../../model/volumes/project-restores.ts";
 import { isWorking } from "../core/release-planner.ts";
 import { answeredSites, askStack, sitesOfStack } from "./answers.ts";
+import { isNoteOn, provenBefore, withOpened } from "./core/maintenance.ts";
+import { awaitsMaintenanceEnd, judgeMaintenanceEnd } from "./maintenance-end.ts";
 import { isRollbackOrRestore, ReleaseEnding, SILENT_HOST_NOTE } from "./release-ending.ts";
 import type { JudgeDeps } from "./update-judge.ts";
 
@@ -20,7 +23,9 @@ import type { JudgeDeps } from "./update-judge.ts";
 const POLL_MS = 200;
 
 /** Whether the release still needs `judgeRelease`. */
-export function awaitsJudgement(view: StateView, { stack, state, sites }: Release): boolean {
+export function awaitsJudgement(view: StateView, release: Release): boolean {
+  const { stack, state, sites } = release;
+  if (awaitsMaintenanceEnd(view, release)) return true;
   if (state !== "deploying") return false;
   return sites?.isOpen ?? sitesOfStack(view, stack).length > 0;
 }
@@ -41,6 +46,8 @@ export async function judgeRelease(
   for (;;) {
     const release = store.view.table("releases").get(id);
     if (release === undefined || !awaitsJudgement(store.view, release)) return;
+    if (awaitsMaintenanceEnd(store.view, release))
+      return judgeMaintenanceEnd(deps, release, signal);
     const { stack, sites: before } = release;
     // The first check stores its result in `sites`, so `before` is undefined until then. The second check
     // waits until the old tasks are gone, the services work, and no restore is stopping them.
@@ -57,7 +64,13 @@ export async function judgeRelease(
       ? ending.judge(release, before, signal)
       : askBaseline(deps, release, signal));
     if (sites !== null && store.view.table("releases").get(id)?.state === "deploying")
-      await store.submit([{ op: "patch", table: "releases", id, fields: { sites } }], signal);
+      await store.submit(
+        [
+          { op: "patch", table: "releases", id, fields: { sites } },
+          ...(before ? [] : proofOfPrevious(store.view, release, sites)),
+        ],
+        signal,
+      );
     // Pause before asking again, if there is nothing new or a site is still starting.
     if (sites === null || (before && sites.isOpen)) {
       const delayMs = siteRetryMs(waitedMs);
@@ -115,6 +128,18 @@ async function askBaseline(
   };
 }
 
+/** The answers before a release are those of the previous one, whose maintenance may have just ended. */
+function proofOfPrevious(
+  view: StateView,
+  { stack }: Release,
+  { answered }: ReleaseSites,
+): readonly Change[] {
+  const previous = currentOf(releasesOf(view, stack).slice(0, -1));
+  if (previous?.sites?.inMaintenance === undefined) return [];
+  const sites = withOpened(previous.sites, answered, provenBefore(view, previous));
+  return [{ op: "patch", table: "releases", id: previous.id, fields: { sites } }];
+}
+
 /** The sites whose last known answer was 2xx. It is the baseline for sites that give no answer now. */
 function lastSucceeded(
   { store: { view }, pages }: JudgeDeps,
@@ -144,5 +169,5 @@ function answeredBeforeDown(view: StateView, releases: readonly Release[]): read
   // doubt.
   return judged.services
     .flatMap(spec => (present.includes(spec.Name) ? [] : siteKeys(view, spec)))
-    .filter(site => !notes.some(note => note === SILENT_HOST_NOTE || note.startsWith(`${site} `)));
+    .filter(site => !notes.some(note => note === SILENT_HOST_NOTE || isNoteOn(note, site)));
 }

@@ -4,7 +4,7 @@ import { verdictOf } from "../../../../control/core/services/verdict.ts";
 import type { Problem, ProblemKind } from "../../../../model/answers/problem.ts";
 import { conditionsOf } from "../../../../model/state/conditions.ts";
 import type { ToldProblem } from "../../../../model/state/receiver-rows.ts";
-import { releasesOf } from "../../../../model/state/releases.ts";
+import { isUnproven, releasesOf } from "../../../../model/state/releases.ts";
 import { isWanted } from "../../../../model/state/task-state.ts";
 import type { StateView } from "../../../../model/state/view.ts";
 import { isUpdating } from "../../../../orchestrator/core/update.ts";
@@ -173,7 +173,7 @@ function hasNoWorkingSuccessor(now: Observation, [, stack = "", number]: KeyPart
   const since = releasesOf(now.view, stack).filter(release => release.number >= Number(number));
   // A later release has been deployed. That state does not rule out a `lockout`, in which a site refuses
   // nearly all visitors, so the problem lasts while the stack has one.
-  if (since.some(({ state }) => state === "deployed"))
+  if (since.some(release => release.state === "deployed" && !isUnproven(release)))
     return servicesOfStack(now.view, stack).some(({ lockout }) => lockout);
   return isListed(now, `release/${stack}/`) || since.at(-1)?.state === "deploying";
 }

@@ -24,7 +24,7 @@ import {
   shareOf,
 } from "../../../../model/sites/visitor-errors.ts";
 import { hasCondition } from "../../../../model/state/conditions.ts";
-import { releasesOf } from "../../../../model/state/releases.ts";
+import { awaitsProof, releasesOf } from "../../../../model/state/releases.ts";
 import type { Service, Task } from "../../../../model/state/rows.ts";
 import { isServing } from "../../../../model/state/serving.ts";
 import {
@@ -159,6 +159,8 @@ export function mayStillFail(
   const service = view.table("services").get(serviceId);
   if (service === undefined || isStopped(service) || view.table("edge").size === 0) return false;
   if (siteKeys(view, service.spec).length === 0) return false;
+  // During maintenance, redirects and static files succeed, whether or not the program works.
+  if (awaitsProof(releasesOf(view, stackOf(service.spec.Labels)).at(-1))) return true;
   const visitors = remainingErrors(trafficOf(view, service, traffic));
   const { state } = nextHealth(undefined, { atMs: nowMs, visitors });
   // `resolve` means that the site is well enough to tell receivers that its problem has ended.
