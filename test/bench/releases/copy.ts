@@ -21,6 +21,8 @@ import type { Fault, Project } from "./projects.ts";
 /** Visitors continue after the command: at least so long, and then until the right version is steady. */
 const AFTERWARDS_MS = 2_000;
 const SETTLING_LIMIT_MS = 8_000;
+/** docker compose does not wait for a program that is still starting. */
+const START_LIMIT_MS = 120_000;
 
 export interface Measured {
   readonly figures: Figures;
@@ -83,7 +85,7 @@ export class Copy {
     const oldTitle = this.#title;
     const title = await this.#writeVersion(fault);
     const expected = fault === null ? title : oldTitle;
-    const run = await this.#besideVisitors(expected, async () => {
+    const run = await this.#besideVisitors(expected, SETTLING_LIMIT_MS, async () => {
       const startMs = Date.now();
       const { code, lines } = await tryCompose(this.side, ["up", ...this.side.flags]);
       const commandMs = Date.now() - startMs;
@@ -99,7 +101,7 @@ export class Copy {
   async #deploy(commands: Project["setup"]): Promise<void> {
     this.#title = await this.#writeVersion(null);
     for (const args of [["up", ...this.side.flags], ...commands]) await compose(this.side, args);
-    const { visits } = await this.#besideVisitors(this.#title, async () => ({}));
+    const { visits } = await this.#besideVisitors(this.#title, START_LIMIT_MS, async () => ({}));
     if (servesSteadily(visits, this.#title)) return;
     throw new Error(
       `${this.name} does not serve its good version: ${JSON.stringify(visits.at(-1))}`,
@@ -109,14 +111,15 @@ export class Copy {
   /** Visitors come during `work`, and then until they steadily get this title, or it is too late. */
   async #besideVisitors<T extends object>(
     title: string,
+    limitMs: number,
     work: () => Promise<T>,
   ): Promise<T & Pick<Measured, "visits">> {
     const namespace = await namespaceOf(this.side);
     const request = (): Promise<Visit> => visit(namespace, this.#site);
     return besideVisitor(request, VISIT_EVERY_MS, async visits => {
       const result = await work();
-      const limitMs = Date.now() + SETTLING_LIMIT_MS;
-      while (!servesSteadily(visits, title) && Date.now() < limitMs)
+      const untilMs = Date.now() + limitMs;
+      while (!servesSteadily(visits, title) && Date.now() < untilMs)
         await sleep(realClock, VISIT_EVERY_MS);
       return { ...result, visits };
     });
