@@ -85,6 +85,12 @@ export class ImagePuller {
     await this.#join({ image, registryAuth, purpose: "need" }, signal);
   }
 
+  /** Gets an image that a task can do without, unless this node has it or lacks room. */
+  async fetchSpare(image: string, registryAuth: string, signal: AbortSignal): Promise<void> {
+    if ((await this.#images.inspect(nameOnNode(image), signal)) !== null) return;
+    await this.#join({ image, registryAuth, purpose: "spare" }, signal);
+  }
+
   /** The VOLUME paths of a registry's image with a digest. It is pulled if this node lacks it. */
   async volumesOf(
     image: string,

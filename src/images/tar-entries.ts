@@ -19,9 +19,17 @@ export async function* tarEntries(source: Readable): AsyncGenerator<TarEntry, vo
   try {
     for await (const entry of archive) {
       // The loop throws the same error, so content that nobody reads must not end the process.
-      const content = asReadable(entry).on("error", () => undefined);
-      yield { header: entry.header, content };
-      content.resume();
+      entry.on("error", () => undefined);
+      let content: Readable | undefined;
+      yield {
+        header: entry.header,
+        // A stream for each entry would take longer than skipping it does.
+        get content() {
+          content ??= asReadable(entry).on("error", () => undefined);
+          return content;
+        },
+      };
+      (content ?? entry).resume();
     }
   } finally {
     source.destroy();

@@ -139,6 +139,7 @@ const LABEL_LISTS: Readonly<Record<string, LabelList>> = {
     separator: "\n",
     beside: () => ({ Labels: { "swarmd.compose": "true" } }),
   },
+  "swarmd.assets": { entry: text => `/${text}` },
   "swarmd.data.leave": { entry: text => text },
   "swarmd.device": { entry: text => `/dev/${text}` },
   "swarmd.gpus": { entry: text => `device=${text}`, separator: ";" },

@@ -6,6 +6,7 @@ import type {
   DependencyKind,
 } from "../../model/node/assignment.ts";
 import { containerNameOf } from "../../model/service/container-names.ts";
+import { earlierImagesOf } from "../../model/service/earlier-images.ts";
 import { withHostname, withLogDriver } from "../../model/service/edit-spec.ts";
 import { sameContainers } from "../../model/service/kept-containers.ts";
 import { readService } from "../../model/service/read-service.ts";
@@ -203,10 +204,12 @@ export class NodeAssignments {
       const fingerprint = taskFingerprint(task) + (containerName ?? "");
       this.#tasks.set(taskId, { fingerprint, dependencies });
       if (sent?.fingerprint !== fingerprint) {
+        const earlierImages = earlierImagesOf(view, task);
         const item: AssignedTask = {
           ...withTaskDefaults(view, task, withHostname(spec.spec)),
           ...(containerName !== undefined && { containerName }),
           ...(isReplaced(view, task, spec.spec) && { isReplaced: true }),
+          ...(earlierImages.length > 0 && { earlierImages }),
           ...startTerms(view, task, spec.spec),
         };
         taskChanges.push({ action: "update", kind: "task", item });

@@ -5,7 +5,7 @@ import { type Disk, inodePercent, RELIEF_PERCENT } from "../../model/state/disk.
  * Why a host gets an image. That decides how much of the disk the transfer may take.
  * - `need`: for a task, or as a copy that the cluster cannot do without.
  * - `inspection`: a manager reads its configuration for a deployment, and may never run it.
- * - `spare`: for a failover.
+ * - `spare`: for a failover, or for its assets.
  * - `history`: for a rollback to an older release.
  */
 export type Purpose = "need" | "inspection" | "spare" | "history";

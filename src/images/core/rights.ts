@@ -1,4 +1,5 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { earlierImagesOf } from "../../model/service/earlier-images.ts";
 import { imagesOf } from "../../model/service/images.ts";
 import {
   givenName,
@@ -39,6 +40,7 @@ export function mayTake(view: StateView, image: string, nodeId: string): boolean
     own === image || (mayHaveCopy(own) && copyNameOf(own) === givenName(image));
   const needsImage = (task: Task): boolean =>
     imagesOf(readService(specOfTask(view, task)?.spec)).some(isWantedImage) ||
+    earlierImagesOf(view, task).some(isWantedImage) ||
     (task.volumeSources ?? []).some(source => isWantedImage(source.image));
   if (view.tasksOfNode(nodeId).some(needsImage)) return true;
   return arrivingImages(view, nodeId).some(isWantedImage);

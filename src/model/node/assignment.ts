@@ -28,6 +28,8 @@ export interface AssignedTask {
   readonly formerPorts?: readonly number[];
   /** Set if the task is of a release that is being deployed. A failed `post_start` hook then fails it. */
   readonly mustPassHooks?: true;
+  /** The images from which a new container gets the files of `swarmd.assets`, the newest first. */
+  readonly earlierImages?: readonly string[];
 }
 
 export type DependencyKind = "secret" | "config";

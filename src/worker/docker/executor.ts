@@ -83,6 +83,7 @@ import {
 import { checkContainer } from "./container-question.ts";
 import { copyConfigs } from "./copied-configs.ts";
 import { hasDatabase } from "./database-files.ts";
+import { addEarlierAssets, type EarlierAssetsDeps, fetchEarlierImages } from "./earlier-assets.ts";
 import { EngineInfo } from "./engine-info.ts";
 import { passesHealthCheck } from "./health-check.ts";
 import { networksInUse } from "./host-networks.ts";
@@ -153,7 +154,7 @@ export interface DockerExecutorDeps {
   readonly networks: TaskNetworks;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly images: Pick<ImagePuller, "pull" | "onlyCopyOf">;
+  readonly images: Pick<ImagePuller, "pull" | "fetchSpare" | "onlyCopyOf">;
   /** Absent: logs are lost when their containers are removed. */
   readonly keptLogs?: Pick<KeptLogs, "keep">;
   /** Sends the node's description to the managers. Absent: nothing is sent. */
@@ -186,6 +187,7 @@ export class DockerExecutor implements Executor {
   readonly #requirements: HostRequirements;
   readonly #clock: Clock;
   readonly #images: DockerExecutorDeps["images"];
+  readonly #assetDeps: EarlierAssetsDeps;
   readonly #logLimits: LogLimits;
   readonly #keptLogs: DockerExecutorDeps["keptLogs"];
   readonly #onOomKill: DockerExecutorDeps["onOomKill"];
@@ -215,6 +217,7 @@ export class DockerExecutor implements Executor {
     this.#requirements = new HostRequirements(deps.describeNow ?? (() => Promise.resolve()));
     this.#clock = deps.clock;
     this.#images = deps.images;
+    this.#assetDeps = deps;
     this.#logLimits = new LogLimits(deps.engine);
     this.#keptLogs = deps.keptLogs;
     this.#onOomKill = deps.onOomKill;
@@ -304,6 +307,7 @@ export class DockerExecutor implements Executor {
     // Wait for all pulls before throwing: after a failed pull the task continues, and needs the other
     // images.
     await Promise.allSettled([...pulls, ...ofOthers]);
+    await fetchEarlierImages(work, this.#assetDeps, signal);
     // Only the task's own pulls can fail the call. Of several errors, that of the last image is thrown.
     await Promise.all(pulls.reverse());
   }
@@ -394,10 +398,17 @@ export class DockerExecutor implements Executor {
       const isAdopted = "id" in adoption;
       if (isAdopted) return adoption;
       const { body, notes } = await this.#configure(work, prepared, null, signal);
-      const created = await this.#createOrFind(taskName(task), task.id, { body, prepared }, signal);
+      const create = () => this.#createOrFind(taskName(task), task.id, { body, prepared }, signal);
+      let created = await create();
+      const assets = await addEarlierAssets(created.id, work, this.#assetDeps, signal);
+      if (assets.isBroken && !created.existed) {
+        // Browsers would cache half a script for good, and the copy may have filled the disk.
+        await this.#remove(created.id, signal);
+        created = await create();
+      }
       const copyNotes = await this.#copyToVolumes(task, signal);
       if (!created.existed) this.#fullyConnected.set(created.id, prepared);
-      return withNotes(created, [...adoption.notes, ...notes, ...copyNotes]);
+      return withNotes(created, [...adoption.notes, ...notes, ...assets.notes, ...copyNotes]);
     } catch (error) {
       if (isSwarmError(error, "unavailable")) throw error;
       await this.#files.remove(task.id);
@@ -566,6 +577,7 @@ export class DockerExecutor implements Executor {
       const docker = this.#engine.docker(signal, CREATE_TIMEOUT_MS);
       await reconnectNetworks(docker, found, prepared.endpoints);
       await this.#copyToVolumes(work.assigned.task, signal);
+      await addEarlierAssets(containerId, work, this.#assetDeps, signal);
     }
   }
 

@@ -86,7 +86,11 @@ async function anExecutor(
       networks,
       clock,
       logger: silentLogger,
-      images: { pull: async () => undefined, onlyCopyOf: async () => null },
+      images: {
+        pull: async () => undefined,
+        fetchSpare: async () => undefined,
+        onlyCopyOf: async () => null,
+      },
     },
   );
   return { engine, executor, clock };

@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
+import type { IncomingMessage } from "node:http";
 import { posix } from "node:path";
 import { text } from "node:stream/consumers";
-import { isSwarmError, orNull, SwarmError } from "../../../base/errors.ts";
+import { errorMessage, isSwarmError, orNull, SwarmError } from "../../../base/errors.ts";
 import { Turns } from "../../../base/turns.ts";
 import { MIB } from "../../../base/units.ts";
 import { createContainer } from "../../../engine/create-container.ts";
@@ -23,7 +24,10 @@ const TEXT_MAX_BYTES = 4 * MIB;
 const LINKS_MAX = 8;
 const OWNERS_MAX = 1_000;
 
-type ReadPath = (path: string) => AsyncGenerator<TarEntry, void>;
+/** Returns the entries at and below a path of an image. None if it lacks the path. */
+export type ReadPath = (path: string) => AsyncGenerator<TarEntry, void>;
+/** Returns the absolute path to which a symbolic link leads in the end. Empty for any other path. */
+export type ReadLink = (path: string) => Promise<string>;
 
 /** Reads files of this node's images, through containers that never start. */
 export class ImageReader {
@@ -61,20 +65,28 @@ export class ImageReader {
     return owner;
   }
 
-  /** Calls `use` with a function that returns the entries at and below a path of the image. */
-  open<T>(image: string, signal: AbortSignal, use: (read: ReadPath) => Promise<T>): Promise<T> {
-    const engine = this.#engine;
-    return this.#withContainer(image, [], signal, id =>
-      use(async function* (path) {
-        const asked = engine.stream(
-          docker => docker.getContainer(id).getArchive({ path }),
-          signal,
-          ARCHIVE_TIMEOUT_MS,
-        );
-        const archive = await asked.catch(noSuchPath);
-        if (archive !== null) yield* tarEntries(archive);
-      }),
-    );
+  /** Calls `use` with functions that read the image. */
+  open<T>(
+    image: string,
+    signal: AbortSignal,
+    use: (read: ReadPath, readLink: ReadLink) => Promise<T>,
+  ): Promise<T> {
+    return this.#withContainer(image, [], signal, id => {
+      const ask = (call: "getArchive" | "infoArchive", path: string) =>
+        this.#engine
+          .stream(docker => docker.getContainer(id)[call]({ path }), signal, ARCHIVE_TIMEOUT_MS)
+          .catch(noSuchPath);
+      return use(
+        async function* (path) {
+          const archive = await ask("getArchive", path);
+          if (archive !== null) yield* tarEntries(archive);
+        },
+        async path => {
+          const answer = await ask("infoArchive", path);
+          return answer === null ? "" : linkTargetIn(answer.resume() as IncomingMessage);
+        },
+      );
+    });
   }
 
   /** Copies a path of the image into an empty volume. The Engine does so when it creates a container. */
@@ -132,7 +144,14 @@ function containerName(key: string): string {
 /** Returns null if the container lacks the path. Rethrows other errors, such as a pruned container. */
 function noSuchPath(error: unknown): null {
   if (isSwarmError(error, "not_found") && error.details["missing"] !== "container") return null;
+  // A part of the path is a file.
+  if (errorMessage(error).includes("not a directory")) return null;
   throw error;
+}
+
+function linkTargetIn({ headers }: IncomingMessage): string {
+  const stat = Buffer.from(String(headers["x-docker-container-path-stat"]), "base64").toString();
+  return (JSON.parse(stat) as { readonly linkTarget: string }).linkTarget;
 }
 
 /** The text of the file at the path. Empty unless the path leads to a small file. */

@@ -35,7 +35,12 @@ import {
 } from "../../../worker/core/container-config.ts";
 import { ROOT_OWNER, type Writer } from "../../../worker/core/file-owner.ts";
 import type { TaskWork } from "../../../worker/core/task-work.ts";
-import type { ContainerWithFiles, TaskProjectFiles } from "../../../worker/docker/project-files.ts";
+import type {
+  AssetCopy,
+  ContainerWithFiles,
+  TaskProjectFiles,
+} from "../../../worker/docker/project-files.ts";
+import { copyAssets } from "./assets.ts";
 import { createSubpath, grantAccess, rememberData } from "./data-volume.ts";
 import { Directory } from "./directory.ts";
 import { ImageReader } from "./image-reader.ts";
@@ -232,6 +237,10 @@ export class ProjectFiles implements TaskProjectFiles {
 
   copyToVolume(source: VolumeSource, signal: AbortSignal): Promise<void> {
     return this.#volumes.take(source.volume, () => this.#reader.copyToVolume(source, signal));
+  }
+
+  copyAssets(copy: AssetCopy, signal: AbortSignal): Promise<readonly string[]> {
+    return copyAssets(copy, { ...this.#deps, reader: this.#reader }, signal);
   }
 
   /** Returns the callback with which a fill saves the files that it replaces, in a timestamped directory. */

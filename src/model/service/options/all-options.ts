@@ -3,6 +3,7 @@ import type { Claim } from "../claim.ts";
 import type { ConflictKind } from "../conflicts.ts";
 import type { DockerSettings } from "../docker-settings.ts";
 import { AFFINITY } from "./affinity.ts";
+import { ASSETS } from "./assets.ts";
 import { BACKUP } from "./backup.ts";
 import { CHECKS } from "./checks.ts";
 import { CLUSTER_IMAGE_OPTION } from "./cluster-image.ts";
@@ -48,6 +49,7 @@ const OPTIONS = {
   hostRoutes: HOST_NAMES,
   hostProtocol: HOST_PROTOCOL,
   hostCheck: HOST_CHECK,
+  assets: ASSETS,
   failoverAfterMs: FAILOVER,
   hostGuard: HOST_GUARD,
   traefikRoutes: TRAEFIK_LABELS,

@@ -126,7 +126,11 @@ async function aNode(t: Test) {
       projectFiles,
       files: new TaskFileStore({ dir }),
       networks: new NoNetworks(""),
-      images: { pull: async () => undefined, onlyCopyOf: async () => null },
+      images: {
+        pull: async () => undefined,
+        fetchSpare: async () => undefined,
+        onlyCopyOf: async () => null,
+      },
     },
   );
   const traits = new Map<string, Readonly<Record<string, string>>>();
