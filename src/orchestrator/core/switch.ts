@@ -27,8 +27,11 @@ export function maySwitch(
   spec: NamedSpec,
   nowMs: number,
 ): boolean {
-  const { isCompose, startsFirst, stateful, isJob, main, updateCanaryMs } = readService(spec);
-  if (!isCompose || !startsFirst || stateful || isJob || main !== null || updateCanaryMs > 0)
+  const { isCompose, startsFirst, stateful, isJob, main, update, updateCanaryMs } =
+    readService(spec);
+  if (!isCompose || !startsFirst || stateful || isJob || main !== null) return false;
+  // The user wants visitors to try the new version, or wants it whatever happens.
+  if (updateCanaryMs > 0 || update.failureAction === "continue" || update.maxFailureRatio >= 1)
     return false;
   const isReplaced = (task: Task): boolean =>
     !sameContainers(specOfTask(view, task)?.spec, spec, task.slot) &&
@@ -41,7 +44,7 @@ export function maySwitch(
   );
   const missing = 2 * old.length - serving.length;
   const hasRoom = !free.limited || Array.from({ length: missing }).every(() => free.take(null));
-  return old.length > 0 && hasRoom;
+  return old.some(task => !task.isSpare) && hasRoom;
 }
 
 /** The side that should have the service's traffic. Null if its update rolls as in swarm mode. */
@@ -49,10 +52,16 @@ export function sideOf(draft: ServiceDraft): Side | null {
   const { view, service } = draft;
   const { isCompose, name } = readService(service.spec);
   const release = isCompose ? releasesOf(view, stackOf(service.spec.Labels)).at(-1) : undefined;
+  // While the update waits for dependencies, the draft has the spec that still runs.
+  const { spec, startWait } = view.table("services").get(service.id) ?? service;
+  // Spare tasks of a release that has failed or was replaced must not take over.
+  const isUnwanted = (task: Task): boolean =>
+    task.isSpare === true &&
+    !isOutdated(view, service, task) &&
+    Boolean(startWait || task.siteFailure);
+  if (draft.slots().some(({ wanted }) => wanted.some(isUnwanted))) return "old";
   const open = openSwitchOf(release);
   if (open === null || open.serves === "ending" || !open.services.includes(name)) return null;
-  // While the update waits for dependencies, the draft has the spec that still runs.
-  const { spec } = view.table("services").get(service.id) ?? service;
   const released = release?.services.find(({ Name }) => Name === name);
   const isAsReleased = released !== undefined && sameTasks(released, spec);
   const isRollback = service.updateStatus?.state.startsWith("rollback") === true;

@@ -377,10 +377,8 @@ function advance(
   // In a switch, the next slot waits only until this one has a node. So if the room runs out and the
   // update must roll after all, only one old task stops to make room.
   const isPlaced = (task: Task): boolean => context.isSwitch && !isUnplaced(task);
-  let isStarting = false;
   for (const { task, settledAtMs, watchedFromMs, stuckAtMs } of progress.results) {
     if (settledAtMs === null) {
-      isStarting = true;
       if (!isPlaced(task)) busy += 1;
       draft.wakeAt(stuckAtMs);
     } else {
@@ -412,7 +410,7 @@ function advance(
   // canary phase the capacity limits them too, so that only the canary gets the untested version.
   for (const slot of isCanaryPhase ? next.slice(0, capacity) : next)
     replaceSlot(draft, context, slot);
-  if (progress.dirty.length === 0 && !isStarting && busy === 0 && !isCanaryPhase)
+  if (progress.dirty.length === 0 && busy === 0 && !isCanaryPhase && !context.isSwitch)
     finishUpdate(draft, policy, lastMs);
   const isIdle = progress.dirty.length > 0 && next.length === 0 && busy === 0;
   if (draft.isStateful && isIdle) pauseForEmptySlot(draft);

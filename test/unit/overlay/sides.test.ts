@@ -53,12 +53,12 @@ t.test("each side calls its own tasks, before and after a switch and a switch ba
   t.strictSame(nextLeader.summaryOf("net"), world.leader.summaryOf("net"));
 });
 
-t.test("a spare task that is not ready is called only by spare ones, for their checks", async t => {
+t.test("a spare task that is not ready is called only by spare ones and by jobs", async t => {
   const starting = aStatus("starting", { pid: 1 });
   t.strictSame(withNewTasks(starting).plan().detours, []);
   t.strictSame(
     withNewTasks({ ...starting, isAwaitingSites: true }).plan().detours,
-    detoursTo("api.2", ["api.2", "front.2"]),
+    detoursTo("api.2", ["api.2", "front.2", "run.1"]),
   );
 });
 

@@ -27,7 +27,7 @@ export function serviceStatus(view: StateView, service: Service): ServiceStatus 
   const job = isJob(service);
   const counts = new TaskCounts();
   for (const task of view.tasksOfService(service.id)) {
-    if (job && task.jobIteration !== service.jobIteration) continue;
+    if (task.isSpare || (job && task.jobIteration !== service.jobIteration)) continue;
     counts.add(task, isSilent(view.table("nodes").get(task.nodeId)?.status.state));
   }
   const { ready: running, notReady, completed, wanted } = counts;

@@ -42,7 +42,9 @@ function runningTasks(view: StateView, name: string): readonly (readonly Task[])
   return [service, ...view.companionsOf(name)].map(({ id }) =>
     view
       .tasksOfService(id)
-      .filter(({ status, desiredState }) => status.state === "running" && isWanted(desiredState)),
+      .filter(
+        task => task.status.state === "running" && isWanted(task.desiredState) && !task.isSpare,
+      ),
   );
 }
 

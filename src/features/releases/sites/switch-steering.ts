@@ -6,10 +6,16 @@ import { isOutdated, oldServers } from "../../../model/service/restarts.ts";
 import { startDependencies } from "../../../model/service/start-order.ts";
 import { CONSEQUENCES } from "../../../model/sites/consequences.ts";
 import { nextHealth, type SiteHealth } from "../../../model/sites/health.ts";
-import { HANDOVER_MS, SETTLING_MS, SLOW_ANSWER_MS } from "../../../model/sites/thresholds.ts";
+import {
+  HANDOVER_MS,
+  SETTLING_MS,
+  SILENT_HOST_MS,
+  SLOW_ANSWER_MS,
+} from "../../../model/sites/thresholds.ts";
+import type { Change } from "../../../model/state/change.ts";
 import type { Release, Switch } from "../../../model/state/release-rows.ts";
 import { openSwitchOf } from "../../../model/state/releases.ts";
-import type { Service, Task } from "../../../model/state/rows.ts";
+import { firstVersionOfUpdate, type Service, type Task } from "../../../model/state/rows.ts";
 import { isServing, isShuttingDown } from "../../../model/state/serving.ts";
 import {
   answerText,
@@ -18,18 +24,22 @@ import {
   isClosure,
   NO_ANSWER,
   type ReleaseSites,
+  UNAVAILABLE,
 } from "../../../model/state/site-check.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { slotKey, slotKindOf } from "../../../orchestrator/core/draft.ts";
 import { mayBeMigrating } from "../../../orchestrator/core/migrations.ts";
 import { NO_NODE_AFTER_MS } from "../../../orchestrator/core/update.ts";
 import { isDisturbed } from "../../edge/core/disturbance.ts";
+import { releaseProgressOf } from "../core/progress.ts";
 import { isWorking } from "../core/release-planner.ts";
-import { askStack, type SitesDeps, sitesOfStack } from "./answers.ts";
+import { askStack, type CheckResult, type SitesDeps, sitesOfStack } from "./answers.ts";
 import { checkIntervalMs, firstSteering, nextSteering, type Steering } from "./core/steering.ts";
 
 /** A short interval, because visitors may be getting errors, and the user's command is waiting. */
 const POLL_MS = 100;
+/** nginx answers a client that exceeds its rate limit with 503. So that status is asked for again, later. */
+const RATE_LIMIT_MS = 1_100;
 
 /** A site that has answered worse than before the release. */
 interface Fault {
@@ -53,10 +63,13 @@ export class SwitchSteering {
   /** The health of each site under the new tasks. */
   readonly #health = new Map<string, SiteHealth>();
   #askedAtMs = Number.NEGATIVE_INFINITY;
+  /** When the hosts last told how the sites answer. */
+  #heardAtMs: number;
   #wasSilent = false;
 
   constructor(deps: SitesDeps) {
     this.#deps = deps;
+    this.#heardAtMs = deps.clock.monoMs();
   }
 
   async run(id: string, signal: AbortSignal): Promise<void> {
@@ -67,7 +80,8 @@ export class SwitchSteering {
       if (!release?.switch || !isSteered(release)) return;
       steering ??= firstSteering(release.switch.serves, clock.monoMs());
       // The old version must keep the traffic until `judgeRelease` has recorded how it answers.
-      if (release.sites !== undefined || sitesOfStack(store.view, release.stack).length === 0)
+      const lacksBaseline = !release.sites && sitesOfStack(store.view, release.stack).length > 0;
+      if (!lacksBaseline || this.#areHostsSilent())
         steering = await this.#step(release, release.switch, steering, signal);
       await sleep(clock, POLL_MS, signal);
     }
@@ -89,7 +103,7 @@ export class SwitchSteering {
         services.some(service => oldServers(view, service).length > 0) &&
         !lacksRoom(view, release, clock.nowMs()),
       areAllReady: services.every(service => hasAllSuccessors(view, service)),
-      isWorking: isWorking(view, release, clock.nowMs()),
+      isWorking: isWorkingBesideOld(view, release, open, clock.nowMs()),
       isDisturbed:
         sitesOfStack(view, release.stack).some(site => isDisturbed(view, site)) ||
         hasFreshDependency(view, services, clock.nowMs()),
@@ -102,9 +116,18 @@ export class SwitchSteering {
     const sites = present.sites && withFaults(present.sites, next.serves === null ? [] : ofNew);
     const serves = sites?.failure ? "old" : next.serves;
     const fields = { switch: serves && { ...open, serves }, ...(sites && { sites }) };
-    if (!deepEqual({ ...present, ...fields }, present))
-      await store.submit([{ op: "patch", table: "releases", id: release.id, fields }], signal);
+    if (!deepEqual({ ...present, ...fields }, present)) {
+      const failures = sites?.failure ? failedTasks(view, open, sites.failure.reason) : [];
+      await store.submit(
+        [{ op: "patch", table: "releases", id: release.id, fields }, ...failures],
+        signal,
+      );
+    }
     return next;
+  }
+
+  #areHostsSilent(): boolean {
+    return this.#deps.clock.monoMs() - this.#heardAtMs >= SILENT_HOST_MS;
   }
 
   /** Checks the sites, if that is due. Null if there is no result. */
@@ -126,9 +149,17 @@ export class SwitchSteering {
     if (steering.serves === "ending" || !(isTry || hasChoice) || !isDue) return null;
     // A new version that has only become slower must not fail the release.
     const longerLimit = isTry && this.#wasSilent && { limitMs: SLOW_ANSWER_MS };
-    const all = await askStack({ ...this.#deps, ...longerLimit }, stack, signal);
+    const ask = (): ReturnType<typeof askStack> =>
+      askStack({ ...this.#deps, ...longerLimit }, stack, signal);
+    const isBusy = ({ check, status }: CheckResult): boolean =>
+      status === UNAVAILABLE && before?.answered.includes(check.site) === true;
+    const first = await ask();
+    const mayBeLimited = first?.some(({ answers }) => answers.some(isBusy));
+    const all = mayBeLimited ? await sleep(clock, RATE_LIMIT_MS, signal).then(ask) : first;
     this.#askedAtMs = clock.monoMs();
-    if (all === null) return null;
+    // Hosts that stay silent do not hold the release up. Its last check warns of them.
+    if (all === null) return this.#areHostsSilent() ? [] : null;
+    this.#heardAtMs = this.#askedAtMs;
     const faults = all.flatMap(({ service, answers }) =>
       answers.flatMap(({ check, status }): Fault | [] => {
         if (!before?.answered.includes(check.site)) return [];
@@ -170,6 +201,32 @@ function withFaults(sites: ReleaseSites, faults: readonly Fault[] | null): Relea
   const advice = isClosure(status) ? `. ${CLOSURE_ADVICE}` : "";
   const failure = { service, reason: `${reason}, unlike before the release${advice}` };
   return { ...rest, isOpen: false, notes: [], failure };
+}
+
+/** Fails the updates as a failed private test would, so that the old tasks stay even without a rollback. */
+function failedTasks(view: StateView, open: Switch, siteFailure: string): readonly Change[] {
+  return servicesNamed(view, open.services).flatMap(service =>
+    view
+      .tasksOfService(service.id)
+      .filter(task => task.specVersion >= firstVersionOfUpdate(service))
+      .map(({ id }): Change => ({ op: "patch", table: "tasks", id, fields: { siteFailure } })),
+  );
+}
+
+/** Whether the release would be ready if its updates did not wait for the end of the switch. */
+function isWorkingBesideOld(
+  view: StateView,
+  release: Release,
+  open: Switch,
+  nowMs: number,
+): boolean {
+  const others = release.watched.filter(name => !open.services.includes(name));
+  const isReady = (service: Service): boolean =>
+    releaseProgressOf(view, { ...service, updateStatus: null }, nowMs).state === "ready";
+  return (
+    servicesNamed(view, open.services).every(isReady) &&
+    isWorking(view, { ...release, watched: others }, nowMs)
+  );
 }
 
 function servicesNamed(view: StateView, names: readonly string[]): readonly Service[] {

@@ -23,6 +23,7 @@ import {
   isAnswer,
   isClosure,
   isSuccessStatus,
+  NO_ANSWER,
   type ReleaseSites,
   type SiteCheck,
 } from "../../../model/state/site-check.ts";
@@ -146,13 +147,10 @@ export class UpdateJudge {
     const { view } = this.#deps.store;
     if (this.#baseline === null) return;
     const { answered, succeeded = [] } = this.#baseline;
-    const { awaitedAnswers = [], status } = task;
-    // A backend that has passed its own checks without opening a port has given that port up.
-    const isDue = ({ site, port }: SiteCheck): boolean =>
+    const { awaitedAnswers = [] } = task;
+    const isDue = ({ site }: SiteCheck): boolean =>
       isBackend(view, service)
-        ? answered.includes(site) &&
-          readService(service.spec).hostCheck !== null &&
-          (!status.isAwaitingSites || status.listening?.includes(port) === true)
+        ? answered.includes(site) && readService(service.spec).hostCheck !== null
         : siteChecks(view, service.spec, answered).some(check => check.site === site);
     // Once the old tasks are gone, holding a closed page back would only end in reopening it.
     const open = oldServers(view, service).length > 0 ? succeeded : [];
@@ -170,6 +168,12 @@ export class UpdateJudge {
     if (this.#baseline === null || !task.status.isAwaitingSites) return;
     const answers = await askTask(this.#deps, task, task.awaitedAnswers ?? [], signal);
     for (const { check, status } of answers ?? []) {
+      // A backend that has passed its own checks without opening a port has given that port up.
+      const isPortClosed = status === NO_ANSWER && !task.status.listening?.includes(check.port);
+      if (isPortClosed && isBackend(store.view, service)) {
+        const awaitedAnswers = (task.awaitedAnswers ?? []).filter(other => other !== check);
+        return this.#patch(task, { awaitedAnswers }, signal);
+      }
       const key = `${task.id} ${check.site}`;
       const health = nextHealth(this.#health.get(key), {
         atMs: clock.monoMs(),

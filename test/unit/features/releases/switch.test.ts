@@ -152,10 +152,70 @@ t.test("old tasks that fail too do not get the traffic again", async t => {
   await shop.deploy("api:500");
   await shop.world.run(5);
   shop.world.programs.set("api:1", () => 500);
-  await shop.world.run(5);
+  await shop.world.run(12);
   shop.served.length = 0;
-  await shop.world.run(40);
+  await shop.world.run(30);
   t.strictSame([shop.served, shop.world.imagesOf("api")], [["app:1 api:500"], only("api:500")]);
+});
+
+t.test("old tasks that fail briefly keep their place", async t => {
+  const shop = await Shop.open("fastcgi");
+  await shop.deploy("api:500");
+  await shop.world.run(12);
+  shop.world.programs.set("api:1", () => 500);
+  await shop.world.run(3);
+  shop.world.programs.delete("api:1");
+  t.equal(await shop.end(), "rolled back");
+  t.ok(shop.errorMs <= 12_000, `errors for ${shop.errorMs} ms`);
+});
+
+t.test("the checks of a good release stay below a rate limit", async t => {
+  const shop = await Shop.open("fastcgi");
+  const { world } = shop;
+  let servedAtMs = 0;
+  world.eachStep = () => undefined;
+  world.programs.set("app:1", ({ slot }) => {
+    if (slot > 1 || world.clock.nowMs() - servedAtMs < 1_000) return 503;
+    servedAtMs = world.clock.nowMs();
+    return 200;
+  });
+  await shop.deploy("api:2");
+  t.ok((await world.finish()) < 20);
+  t.equal(world.release?.state, "deployed");
+});
+
+t.test("hosts that do not tell how the site answers do not hold a release up", async t => {
+  for (const silentAfterS of [0, 1]) {
+    const shop = await Shop.open("fastcgi");
+    await shop.deploy("api:2");
+    await shop.world.run(silentAfterS);
+    for (const host of HOSTS) shop.world.delaysMs.set(host, 60_000);
+    t.strictSame([await shop.end(), shop.world.imagesOf("api")], ["deployed", only("api:2")]);
+  }
+});
+
+t.test("a backend with a ready-made image and a volume returns to its old tasks", async t => {
+  const shop = await Shop.open("fastcgi", { volume: "shop_uploads", replicas: 1 });
+  const before = runningIds(shop);
+  t.strictSame([await shop.release("api:500"), runningIds(shop)], ["rolled back", before]);
+});
+
+t.test("the old tasks keep serving if no release is left to return to", async t => {
+  const shop = await Shop.open("fastcgi");
+  const { store, release } = shop.world;
+  store.put({
+    op: "patch",
+    table: "releases",
+    id: release?.id ?? "",
+    fields: { state: "replaced" },
+  });
+  t.equal(await shop.release("api:500"), "failed");
+  t.strictSame(shop.world.imagesOf("api").serving, THREE("api:1"));
+  t.strictSame(
+    [await shop.release("api:2"), shop.world.imagesOf("api")],
+    ["deployed", only("api:2")],
+  );
+  t.ok(shop.errorMs <= 2_000, `errors for ${shop.errorMs} ms`);
 });
 
 t.test("a release that replaces a failing one keeps the version that works", async t => {
@@ -180,6 +240,14 @@ t.test(
     t.strictSame([shop.errorMs, shop.mostTasks, shop.world.imagesOf("api")], [0, 4, only("api:3")]);
   },
 );
+
+t.test("deploying the old version again gives the failing one no more traffic", async t => {
+  const shop = await Shop.open("fastcgi");
+  await shop.deploy("api:500");
+  await shop.world.run(2);
+  shop.errorMs = 0;
+  t.strictSame([await shop.release("api:1"), shop.errorMs], ["deployed", 0]);
+});
 
 t.test("a change of the leader or a lost host leaves one version", async t => {
   for (const [image, expected] of [

@@ -12,6 +12,10 @@ const PAUSES_MS = [3_000, 7_000, 15_000, 30_000];
 const REUSE_MS = 1_000;
 /** Failed checks in a row that show that the old tasks fail too. */
 const OLD_FAILURES_MIN = 2;
+/** If both sides fail, the old one is checked once more after this time. Its failure may have been brief. */
+const SECOND_CHANCE_MS = 5_000;
+/** Checks are never further apart. They must not be so frequent that they reach a site's rate limit. */
+const CHECK_INTERVAL_MS = 1_500;
 /**
  * How long the release's last check waits for the old tasks to end. A proxy in the project may have kept
  * connections to them, which would hide a fault of the new tasks. Servers close these as they begin to stop.
@@ -38,43 +42,53 @@ export interface Steering {
   readonly serves: Switch["serves"] | null;
   readonly sinceMs: number;
   readonly failedTries: number;
-  /** The failed checks in a row since the old tasks last worked. */
-  readonly oldFailures: number;
+  /** The results of the last checks of the side that serves. */
+  readonly isPassing: boolean;
+  readonly failuresInARow: number;
+  /** Whether the old tasks have lost the traffic because they failed, and have not worked since. */
+  readonly haveOldFailed: boolean;
 }
 
+const UNCHECKED = { isPassing: false, failuresInARow: 0 };
+
 export function firstSteering(serves: Switch["serves"], atMs: number): Steering {
-  return { serves, sinceMs: atMs, failedTries: 0, oldFailures: 0 };
+  return { serves, sinceMs: atMs, failedTries: 0, haveOldFailed: false, ...UNCHECKED };
 }
 
 export function nextSteering(last: Steering, facts: SwitchFacts): Steering {
-  const ageMs = facts.atMs - last.sinceMs;
+  const { atMs, sites, isDisturbed } = facts;
+  const ageMs = atMs - last.sinceMs;
+  const counts = sites !== null && ageMs >= REUSE_MS;
+  const failuresInARow = sites === "fail" ? last.failuresInARow + 1 : 0;
+  const seen = counts ? { ...last, isPassing: sites === "work", failuresInARow } : last;
   const to = (serves: Steering["serves"], more?: Partial<Steering>): Steering => ({
-    ...last,
+    ...seen,
     serves,
-    sinceMs: facts.atMs,
+    sinceMs: atMs,
+    ...UNCHECKED,
     ...more,
   });
   if (last.serves === "ending") return facts.haveOldEnded || ageMs >= ENDING_MS ? to(null) : last;
   if (!facts.isPossible) return to(null);
   if (last.serves === "new") {
-    // Old tasks that have failed get another chance only when what may have caused that is over.
-    const mayReturn = last.oldFailures < OLD_FAILURES_MIN || !facts.isDisturbed;
-    if (facts.sites === "fail" && mayReturn)
-      return to("old", { failedTries: last.failedTries + 1, oldFailures: 0 });
-    const hasPassed = facts.sites === "work" && facts.isWorking && ageMs >= HANDOVER_MS;
-    return hasPassed ? to("ending") : last;
+    const mayReturn = !last.haveOldFailed || (!isDisturbed && ageMs >= SECOND_CHANCE_MS);
+    if (sites === "fail" && mayReturn) return to("old", { failedTries: last.failedTries + 1 });
+    return seen.isPassing && facts.isWorking && ageMs >= HANDOVER_MS ? to("ending") : seen;
   }
-  const counts = facts.sites !== null && (last.failedTries === 0 || ageMs >= REUSE_MS);
-  const failures = facts.sites === "fail" ? last.oldFailures + 1 : 0;
-  const oldFailures = counts ? failures : last.oldFailures;
   // A migration has probably broken the old tasks, so the new ones are the only hope.
-  if (oldFailures >= OLD_FAILURES_MIN) return to(facts.isDisturbed ? "new" : null, { oldFailures });
+  if (seen.failuresInARow >= OLD_FAILURES_MIN)
+    return last.haveOldFailed && !isDisturbed ? to(null) : to("new", { haveOldFailed: true });
+  const haveOldFailed = last.haveOldFailed && !seen.isPassing;
   const pauseMs = PAUSES_MS[Math.min(last.failedTries, PAUSES_MS.length) - 1] ?? 0;
-  const isDue = (facts.areAllReady || facts.isWorking) && ageMs >= pauseMs;
-  return isDue ? to("new", { oldFailures: 0 }) : { ...last, oldFailures };
+  const isDue = (facts.areAllReady || facts.isWorking) && ageMs >= pauseMs && !haveOldFailed;
+  return isDue ? to("new", { haveOldFailed }) : { ...seen, haveOldFailed };
 }
 
-/** The time between two checks of the sites. It is shortest when a try begins, as visitors may get errors. */
-export function checkIntervalMs({ serves, sinceMs }: Steering, nowMs: number): number {
-  return serves === "new" ? Math.min(500, (nowMs - sinceMs) / 3) : 500;
+/** The time between two checks of the sites. It is short while visitors may be getting errors. */
+export function checkIntervalMs(
+  { serves, sinceMs, failuresInARow }: Steering,
+  nowMs: number,
+): number {
+  if (serves === "new") return Math.min(CHECK_INTERVAL_MS, (nowMs - sinceMs) / 2);
+  return failuresInARow > 0 ? CHECK_INTERVAL_MS / 3 : CHECK_INTERVAL_MS;
 }
