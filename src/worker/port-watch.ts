@@ -5,12 +5,7 @@ import type { Logger } from "../base/logger.ts";
 import type { ServiceSpec } from "../model/api/service-spec.ts";
 import { reportsListening } from "../model/service/listening.ts";
 import { readService } from "../model/service/read-service.ts";
-import {
-  nextReadingMs,
-  type PortWaiter,
-  stillAwaited,
-  UNDECLARED_WAIT_MS,
-} from "./core/start-up.ts";
+import { nextReadingMs, type PortWaiter, stillAwaited, undeclaredWaitMs } from "./core/start-up.ts";
 import type { Executor } from "./executor.ts";
 
 export interface PortWatchDeps {
@@ -71,7 +66,7 @@ export class PortWatch {
     });
     if (followed !== this.#process) return;
     const watchedMs = clock.monoMs() - followed.sinceMs;
-    const isWaitOver = watchedMs >= UNDECLARED_WAIT_MS;
+    const isWaitOver = watchedMs >= undeclaredWaitMs(ports ?? []);
     const hasChanged = !deepEqual(ports, this.#ports) || isWaitOver !== this.#isWaitOver;
     this.#ports = ports;
     this.#isWaitOver = isWaitOver;

@@ -175,8 +175,8 @@ function choose(name: string, service: ComposeService, file: ComposeFile, deps: 
   if (isDeclared) return { now: seen === undefined || now, next: true };
   // A scheduler must not run twice, even if it has a port for its metrics.
   if (!hasCallers && !hasHealthCheck(service)) return { now: false, next: false };
-  // Tasks that are down or crash show nothing, so the order stays. It also stays for a service that only has
-  // a health check: STORED(0.8), that release has started those first, and they may have undeclared callers.
+  // Tasks that are down or crash show nothing, so the order stays.
+  // STORED(0.8): a health check alone gave start-first. Such a service keeps it for its undeclared callers.
   if (now || listening === undefined || isSilent) return { now, next: now && !isSilent };
   const isBuilt = deps.builtImage(name) !== null;
   if (hasCallers && !mayHoldState(service, listening, isBuilt)) return { now, next: true };

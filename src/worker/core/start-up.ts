@@ -25,7 +25,9 @@ import type { CheckStatus } from "./check-tally.ts";
 /** The start-up ends after this time anyway: some programs never listen, or hide their sockets. */
 const START_UP_MAX_MS = 10 * MS_PER_MINUTE;
 /** A new task waits this long for a port that only its predecessor has shown: the release may drop it. */
-export const UNDECLARED_WAIT_MS = MS_PER_MINUTE;
+const UNDECLARED_WAIT_MS = MS_PER_MINUTE;
+/** A task that takes no requests at all is more likely still starting, so it gets more time. */
+const FIRST_PORT_WAIT_MS = 4 * MS_PER_MINUTE;
 const FIRST_READING_MS = 250;
 const START_UP_READING_MS = 1_000;
 /** While a declared port is closed, the polling interval grows to this share of the task's age. */
@@ -103,6 +105,11 @@ export function mayCheckEarly(
 ): boolean {
   if (former === undefined) return true;
   return former.length > 0 && former.every(port => listening?.includes(port));
+}
+
+/** How long after its start a task that listens on these ports waits for undeclared ones. */
+export function undeclaredWaitMs(listening: readonly number[]): number {
+  return listening.some(isRequestPort) ? UNDECLARED_WAIT_MS : FIRST_PORT_WAIT_MS;
 }
 
 /**

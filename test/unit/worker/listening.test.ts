@@ -34,7 +34,7 @@ t.test("an undeclared port holds a task back, unless the release moves or drops 
     const node = await startedNode();
     node.behaviours["web"] = { listensAfterMs };
     await node.want({ ...WEB, task: { awaitedPorts } });
-    for (let seconds = 10; seconds <= 120; seconds += 10) {
+    for (let seconds = 10; seconds <= 300; seconds += 10) {
       await elapse(node.clock, 10_000);
       if (node.statuses.get("a")?.state === "running") return seconds;
     }
@@ -43,6 +43,8 @@ t.test("an undeclared port holds a task back, unless the release moves or drops 
   t.equal(await secondsToRun([9000], { 9000: 25_000, 9229: 1, 41234: 1 }), 30);
   t.equal(await secondsToRun([9000], { 9001: 15_000 }), 20, "moved");
   t.equal(await secondsToRun([7000, 9000], { 9000: 1 }), 70, "dropped");
+  t.equal(await secondsToRun([9000], { 9000: 95_000 }), 100, "a slow start");
+  t.equal(await secondsToRun([9000], {}), 250, "it no longer listens");
   t.equal(await secondsToRun([80, 9000], { 9001: 1 }), null, "a declared port must open");
 });
 
