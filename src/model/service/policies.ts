@@ -26,6 +26,8 @@ export interface Policies {
   readonly getsOneAttempt: boolean;
   /** The service is created, changed and rolled back with the others of its project, in one transaction. */
   readonly changesWithProject: boolean;
+  /** Its old tasks may stay until the new ones have answered as well as they do (docs/design/switch.md). */
+  readonly provesSuccessors: boolean;
   /** Its new volumes go where those of its project are, and the project's images may fill them. */
   readonly sharesProjectData: boolean;
   /** Only an exit of the program ends a replica that has no restarts, and no fault of its host does. */
@@ -42,7 +44,7 @@ export interface Policies {
 
 export function policiesOf(
   { isJob }: DockerSettings,
-  { isCompose, schedule, oneOff }: OptionValues,
+  { isCompose, schedule, oneOff, main }: OptionValues,
 ): Policies {
   const isDeclared = isCompose && oneOff === null;
   return {
@@ -56,6 +58,7 @@ export function policiesOf(
     awaitsAtEachStart: isCompose,
     getsOneAttempt: isCompose && !isJob,
     changesWithProject: isCompose,
+    provesSuccessors: isCompose && !isJob && main === null,
     sharesProjectData: isCompose,
     outlivesHosts: isCompose && !isJob,
     mayFinish: isCompose,

@@ -21,9 +21,9 @@ export function answersToAwait(
 ): readonly SiteCheck[] {
   const { view, service } = draft;
   const { spec, specVersion } = service;
-  const { isCompose, startsFirst } = readService(spec);
+  const { provesSuccessors, startsFirst } = readService(spec);
   const isSite = siteKeys(view, spec).length > 0;
-  const mayBeBackend = isCompose && startsFirst;
+  const mayBeBackend = provesSuccessors && startsFirst;
   if (version !== specVersion || !(isSite || mayBeBackend) || isReturning(view, service)) return [];
   const old = predecessorOf(draft, key);
   if (old === undefined) return [];

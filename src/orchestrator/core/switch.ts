@@ -27,9 +27,8 @@ export function maySwitch(
   spec: NamedSpec,
   nowMs: number,
 ): boolean {
-  const { isCompose, startsFirst, stateful, isJob, main, update, updateCanaryMs } =
-    readService(spec);
-  if (!isCompose || !startsFirst || stateful || isJob || main !== null) return false;
+  const { provesSuccessors, startsFirst, stateful, update, updateCanaryMs } = readService(spec);
+  if (!provesSuccessors || !startsFirst || stateful) return false;
   // The user wants visitors to try the new version, or wants it whatever happens.
   if (updateCanaryMs > 0 || update.failureAction === "continue" || update.maxFailureRatio >= 1)
     return false;
@@ -50,8 +49,8 @@ export function maySwitch(
 /** The side that should have the service's traffic. Null if its update rolls as in swarm mode. */
 export function sideOf(draft: ServiceDraft): Side | null {
   const { view, service } = draft;
-  const { isCompose, name } = readService(service.spec);
-  const release = isCompose ? releasesOf(view, stackOf(service.spec.Labels)).at(-1) : undefined;
+  const { provesSuccessors, name } = readService(service.spec);
+  if (!provesSuccessors) return null;
   // While the update waits for dependencies, the draft has the spec that still runs.
   const { spec, startWait } = view.table("services").get(service.id) ?? service;
   // Spare tasks of a release that has failed or was replaced must not take over.
@@ -60,6 +59,7 @@ export function sideOf(draft: ServiceDraft): Side | null {
     !isOutdated(view, service, task) &&
     Boolean(startWait || task.siteFailure);
   if (draft.slots().some(({ wanted }) => wanted.some(isUnwanted))) return "old";
+  const release = releasesOf(view, stackOf(service.spec.Labels)).at(-1);
   const open = openSwitchOf(release);
   if (open === null || open.serves === "ending" || !open.services.includes(name)) return null;
   const released = release?.services.find(({ Name }) => Name === name);

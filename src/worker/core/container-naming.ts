@@ -56,13 +56,11 @@ function compareClaims(a: NamedTask, b: NamedTask): number {
 }
 
 /**
- * Ranks a task's claim to the name, from weak to strong: ended, without a process, stopping, starting,
- * running. So in an update, the old container keeps the name until the new one is ready. A new task that
- * fails only the checks of its sites counts as ready, because `docker exec` may be about to migrate for it.
+ * Ranks a task's claim to the name, from weak to strong: ended, without a process, stopping, started. So in
+ * an update, the new container has the name as soon as `up -d` returns, and a migration runs in the new code.
  */
-function claimOf({ goal, status: { state, pid, isAwaitingSites } }: NamedTask): number {
+function claimOf({ goal, status: { state, pid } }: NamedTask): number {
   if (isTerminal(state)) return 0;
   if (pid === 0) return 1;
-  if (isEndingGoal(goal)) return 2;
-  return state === "running" || isAwaitingSites ? 4 : 3;
+  return isEndingGoal(goal) ? 2 : 3;
 }

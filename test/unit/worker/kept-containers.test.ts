@@ -16,7 +16,7 @@ function named(id: string, state: TaskState, goal: Goal = "running"): NamedTask 
   return { assigned: { task, spec: {}, containerName: "db" }, goal, status };
 }
 
-t.test("the container that serves has the container_name", async t => {
+t.test("the newest container that has started has the container_name", async t => {
   const found = [
     { id: "of-old", name: "db", taskId: "old", phase: "running" },
     { id: "of-new", name: "shop_db.1.new", taskId: "new", phase: "running" },
@@ -24,7 +24,7 @@ t.test("the container that serves has the container_name", async t => {
   const renames = (...tasks: NamedTask[]) =>
     planNames(tasks, found).map(({ containerId, name }) => `${containerId} ${name}`);
   const handover = ["of-old shop_db.1.old", "of-new db"];
-  t.strictSame(renames(named("new", "starting"), named("old", "running")), []);
+  t.strictSame(renames(named("new", "starting"), named("old", "running")), handover);
   t.strictSame(renames(named("new", "ready"), named("old", "running", "shutdown")), []);
   t.strictSame(renames(named("new", "failed"), named("old", "running")), []);
   t.strictSame(renames(named("new", "running"), named("old", "running")), handover);

@@ -73,8 +73,8 @@ export async function askTask(
 }
 
 /**
- * Asks some tasks of the service that have its traffic, each on the ports of its own version, and returns the best
- * answer for each site. Null if there are such tasks, but none of their nodes answers.
+ * Asks some tasks of the service that have its traffic, each on the ports of its own version, and returns
+ * the best answer for each site. Null if there are such tasks, but none of their nodes answers.
  */
 export async function askService(
   deps: AskDeps,
