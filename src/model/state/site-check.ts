@@ -169,6 +169,8 @@ export interface ReleaseSites {
   readonly isOpen: boolean;
   /** What the release waits for. After its end: the sites that do not work, but did not count against it. */
   readonly notes?: readonly string[];
+  /** When the new tasks of the release's switch last failed a check. */
+  readonly failedTryAtMs?: number;
   /** A site has missed the deadline, and the release goes on waiting, because data may be migrating. */
   readonly overdue?: { readonly service: string; readonly reason: string };
   readonly failure?: { readonly service: string; readonly reason: string };

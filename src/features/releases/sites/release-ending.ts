@@ -4,6 +4,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import { CONSEQUENCES, type Consequences } from "../../../model/sites/consequences.ts";
 import {
   type Baseline,
+  type Check,
   nextHealth,
   type SiteHealth,
   type SiteObservation,
@@ -28,6 +29,7 @@ import {
   showsLockout,
   UNAVAILABLE,
 } from "../../../model/state/site-check.ts";
+import type { StateView } from "../../../model/state/view.ts";
 import { mayBeMigrating } from "../../../orchestrator/core/migrations.ts";
 import { isDisturbed, lastStartMs } from "../../edge/core/disturbance.ts";
 import { askLatestTraffic, type LatestTraffic, trafficOf } from "../../edge/core/site-traffic.ts";
@@ -141,7 +143,9 @@ export class ReleaseEnding {
     const traffic = latest
       ? trafficOf(store.view, service, latest.bySite)
       : this.#deps.traffic.of(id);
-    const ageMs = clock.nowMs() - lastStartMs(store.view, service);
+    // The errors of a failed try of the switch are over, since a later try has passed.
+    const ageMs =
+      clock.nowMs() - Math.max(lastStartMs(store.view, service), before.failedTryAtMs ?? 0);
     const visitors = errorsOf(
       traffic,
       ageMs,
@@ -164,18 +168,9 @@ export class ReleaseEnding {
     startedAtMs: number,
   ): Finding | null {
     const { view } = this.#deps.store;
-    const baseline = baselineOf(release, check.site, status);
-    const { effect, state } = this.#observe(check.site, {
-      check: {
-        condition: conditionOf(status),
-        status,
-        baseline,
-        startedAtMs,
-        deadlineMs: release.sites?.overdue ? 0 : readService(service.spec).updateDeadlineMs,
-        isDisturbed: isDisturbed(view, service),
-        mayBeMigrating: mayBeMigrating(view, release.stack),
-      },
-    });
+    const seen = checkIn(view, release, service, { check, status });
+    const { baseline } = seen;
+    const { effect, state } = this.#observe(check.site, { check: { ...seen, startedAtMs } });
     const text = answerText(check, status, location);
     if (effect === "succeed" && showsLockout(service, check.site, status))
       return { effect: "warn", service: service.spec.Name, reason: text };
@@ -199,6 +194,23 @@ function errorsOf(traffic: SeenTraffic | null, ageMs: number, shareBefore?: numb
   return shareBefore === undefined
     ? presentErrors(traffic, ageMs)
     : errorsSince(traffic, { ageMs, shareBefore });
+}
+
+/** An answer during a release, with all that the judge of sites needs to know about it. */
+export function checkIn(
+  view: StateView,
+  release: Release,
+  service: Service,
+  { check, status }: CheckResult,
+): Check {
+  return {
+    condition: conditionOf(status),
+    status,
+    baseline: baselineOf(release, check.site, status),
+    deadlineMs: release.sites?.overdue ? 0 : readService(service.spec).updateDeadlineMs,
+    isDisturbed: isDisturbed(view, service),
+    mayBeMigrating: mayBeMigrating(view, release.stack),
+  };
 }
 
 /**

@@ -1,7 +1,6 @@
 import { sleep } from "../../../base/clock.ts";
 import { deepEqual } from "../../../base/deep-equal.ts";
 import { isStuck } from "../../../control/core/services/status.ts";
-import { readService } from "../../../model/service/read-service.ts";
 import { isOutdated, oldServers } from "../../../model/service/restarts.ts";
 import { startDependencies } from "../../../model/service/start-order.ts";
 import { CONSEQUENCES } from "../../../model/sites/consequences.ts";
@@ -20,7 +19,6 @@ import { isServing, isShuttingDown } from "../../../model/state/serving.ts";
 import {
   answerText,
   CLOSURE_ADVICE,
-  conditionOf,
   isClosure,
   NO_ANSWER,
   type ReleaseSites,
@@ -28,13 +26,13 @@ import {
 } from "../../../model/state/site-check.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { slotKey, slotKindOf } from "../../../orchestrator/core/draft.ts";
-import { mayBeMigrating } from "../../../orchestrator/core/migrations.ts";
 import { NO_NODE_AFTER_MS } from "../../../orchestrator/core/update.ts";
 import { isDisturbed } from "../../edge/core/disturbance.ts";
 import { releaseProgressOf } from "../core/progress.ts";
 import { isWorking } from "../core/release-planner.ts";
 import { askStack, type CheckResult, type SitesDeps, sitesOfStack } from "./answers.ts";
 import { checkIntervalMs, firstSteering, nextSteering, type Steering } from "./core/steering.ts";
+import { checkIn } from "./release-ending.ts";
 
 /** A short interval, because visitors may be getting errors, and the user's command is waiting. */
 const POLL_MS = 100;
@@ -113,7 +111,8 @@ export class SwitchSteering {
     const present = view.table("releases").get(release.id);
     if (present === undefined || !isSteered(present)) return last;
     const ofNew = last.serves === "new" && next.serves !== null ? faults : null;
-    const sites = present.sites && withFaults(present.sites, next.serves === null ? [] : ofNew);
+    const sites =
+      present.sites && withFaults(present.sites, next.serves === null ? [] : ofNew, clock.nowMs());
     const serves = sites?.failure ? "old" : next.serves;
     const fields = { switch: serves && { ...open, serves }, ...(sites && { sites }) };
     if (!deepEqual({ ...present, ...fields }, present)) {
@@ -132,13 +131,14 @@ export class SwitchSteering {
 
   /** Checks the sites, if that is due. Null if there is no result. */
   async #check(
-    { stack, sites: before }: Release,
+    release: Release,
     open: Switch,
     steering: Steering,
     signal: AbortSignal,
   ): Promise<readonly Fault[] | null> {
     const { store, clock } = this.#deps;
     const { view } = store;
+    const { stack, sites: before } = release;
     const startedAtMs = clock.monoMs();
     const isTry = steering.serves === "new";
     // Whether the old tasks fail matters only if new ones could take their place.
@@ -162,17 +162,9 @@ export class SwitchSteering {
     this.#heardAtMs = this.#askedAtMs;
     const faults = all.flatMap(({ service, answers }) =>
       answers.flatMap(({ check, status }): Fault | [] => {
-        if (!before?.answered.includes(check.site)) return [];
         const health = nextHealth(isTry ? this.#health.get(check.site) : undefined, {
           atMs: clock.monoMs(),
-          check: {
-            condition: conditionOf(status),
-            status,
-            baseline: before.succeeded?.includes(check.site) ? "succeeded" : "answered",
-            deadlineMs: readService(service.spec).updateDeadlineMs,
-            isDisturbed: isDisturbed(view, service),
-            mayBeMigrating: mayBeMigrating(view, stack),
-          },
+          check: checkIn(view, release, service, { check, status }),
         });
         const isFault = !["succeed", "warn"].includes(CONSEQUENCES[health.state].release);
         // A good answer at the beginning of a try may still be that of an old task.
@@ -188,7 +180,11 @@ export class SwitchSteering {
 }
 
 /** Records what the new tasks have answered. Null means that nothing new is known. */
-function withFaults(sites: ReleaseSites, faults: readonly Fault[] | null): ReleaseSites {
+function withFaults(
+  sites: ReleaseSites,
+  faults: readonly Fault[] | null,
+  nowMs: number,
+): ReleaseSites {
   if (faults === null) return sites;
   const { notes: _notes, overdue: _overdue, ...rest } = sites;
   const fault = faults.find(({ health }) => health.state !== "starting") ?? faults[0];
@@ -196,7 +192,8 @@ function withFaults(sites: ReleaseSites, faults: readonly Fault[] | null): Relea
   const { service, reason, status, health } = fault;
   if (health.state === "starting") {
     const note = `${reason} from the new version, which will be tried again`;
-    return { ...rest, notes: [note], ...(health.isOverdue && { overdue: { service, reason } }) };
+    const overdue = health.isOverdue && { overdue: { service, reason } };
+    return { ...rest, notes: [note], failedTryAtMs: nowMs, ...overdue };
   }
   const advice = isClosure(status) ? `. ${CLOSURE_ADVICE}` : "";
   const failure = { service, reason: `${reason}, unlike before the release${advice}` };
