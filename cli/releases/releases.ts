@@ -24,9 +24,10 @@ type Row = ReleaseView & {
   readonly lostImages?: readonly string[] | undefined;
 };
 
-function stateText({ state, isCurrent, returnsTo, overdue }: Row): string {
+function stateText({ state, isCurrent, returnsTo, overdue, isUnproven }: Row): string {
   if (overdue) return "overdue";
   if (state === "rolled back") return `rolled back to ${returnsTo}`;
+  if (isUnproven) return isCurrent ? "current, not proven" : "not proven";
   return state === "deployed" && isCurrent ? "current" : state;
 }
 
