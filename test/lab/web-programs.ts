@@ -48,11 +48,12 @@ const LARAVEL = `${PHP_FPM}
 cat >>etc/php-fpm.conf <<'END'
 clear_env = no
 catch_workers_output = yes
+decorate_workers_output = no
 END
 ln -sf "$(basename usr/bin/php[0-9]*)" usr/bin/php
 mkdir -p var/www/html usr/local/etc/php/conf.d
 mv etc/php-fpm.conf etc/php/*/fpm/
-sed -i '1a daemonize = no' etc/php/*/fpm/php-fpm.conf
+sed -i -e '1a daemonize = no' -e '1a log_limit = 8192' etc/php/*/fpm/php-fpm.conf
 printf 'extension=%s\\n' pdo mysqlnd pdo_mysql igbinary redis ctype fileinfo iconv mbstring posix tokenizer \\
   intl xml dom >usr/local/etc/php/conf.d/extensions.ini
 # Since PHP 8.5, the cache of compiled code is built in.
