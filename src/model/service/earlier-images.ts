@@ -19,15 +19,17 @@ const IMAGES_MAX = 3;
 interface Version {
   readonly image: string;
   readonly hasFailed: boolean;
+  /** The number of its release. Absent if none has recorded it. */
+  readonly number?: number;
 }
 
 /** The service's version in each release, the newest first. */
 function versionsIn(releases: readonly ReleaseFields[], name: string): readonly Version[] {
-  return releases.toReversed().flatMap(({ services, state, failure }) => {
+  return releases.toReversed().flatMap(({ number, services, state, failure }) => {
     const spec = services.find(({ Name }) => Name === name);
     // After the failure of another service without a rollback, this one goes on serving.
     const hasFailed = state === "rolled back" || (state === "failed" && failure?.service === name);
-    return spec === undefined ? [] : { image: readService(spec).image, hasFailed };
+    return spec === undefined ? [] : { image: readService(spec).image, hasFailed, number };
   });
 }
 
@@ -71,4 +73,14 @@ export function earlierImagesOf(view: StateView, task: Task): readonly string[] 
   const versions = isReleased ? released : [{ image, hasFailed: false }, ...released];
   const images = new Set(lastVersions(versions, own).map(version => version.image));
   return [...images].filter(earlier => isReadable(earlier, readService(spec)));
+}
+
+/** The releases that the history must keep, because new containers get the assets of their images. */
+export function releasesWithAssets<R extends ReleaseFields>(all: readonly R[]): readonly R[] {
+  // A project that is down may come back with the services that it had.
+  const specs = all.findLast(({ services }) => services.length > 0)?.services ?? [];
+  const versions = specs
+    .filter(spec => readService(spec).assets.length > 0)
+    .flatMap(spec => lastVersions(versionsIn(all, spec.Name), readService(spec).image));
+  return all.filter(release => versions.some(({ number }) => number === release.number));
 }

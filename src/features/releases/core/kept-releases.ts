@@ -1,5 +1,6 @@
 import { MS_PER_DAY } from "../../../base/units.ts";
 import { releaseCode } from "../../../model/service/code.ts";
+import { releasesWithAssets } from "../../../model/service/earlier-images.ts";
 import type { ReleaseFields } from "../../../model/state/release-rows.ts";
 import {
   isRollbackTarget,
@@ -52,6 +53,7 @@ export function keptReleases(all: readonly Dated[], nowMs: number): ReadonlySet<
     ...lastOfEachCode.slice(-2),
     ...deployed.filter(release => !isUnproven(release)).slice(-1),
     ...undoable,
+    ...releasesWithAssets(all),
     ...all.filter(({ number }) => targets.has(number)),
   ]);
   // The releases before a `down` need the networks that it has recorded.

@@ -53,6 +53,14 @@ t.test("a new task gets the last three other images", async t => {
   t.strictSame(await shop.next("app:5", { replicas: 2 }), ["app:4", "app:3", "app:2"], "a replica");
 });
 
+t.test("releases with the same image do not push the others out of the history", async t => {
+  const shop = await new Shop().deploy("app:1", "app:2", "app:3");
+  for (const replicas of [2, 1, 2, 1, 2, 1]) await shop.deploy({ image: "app:3", replicas });
+  t.strictSame(await shop.next("app:4"), ["app:3", "app:2", "app:1"]);
+  await shop.pass(90).deploy("app:5", "app:6", "app:7", "app:8");
+  t.equal(shop.store.view.table("releases").unordered().length, 5, "and the history shrinks again");
+});
+
 t.test("the label restarts nothing, and holds for releases before it", async t => {
   const shop = await new Shop().deploy({ image: "app:1", labels: {} }, "app:1");
   t.strictSame(shop.started, ["app:1"]);
