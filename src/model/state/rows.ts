@@ -12,6 +12,7 @@ import type {
   PortConfig,
 } from "../api/service-spec.ts";
 import type { TypeOf } from "../api/shape.ts";
+import type { Fork } from "../forks/fork.ts";
 import type { IpFamily } from "../text/ip.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
 import type { ClientWait } from "./client-wait.ts";
@@ -913,6 +914,7 @@ export interface Tables {
   readonly access: AccessEntry;
   readonly releases: Release;
   readonly standbys: Standby;
+  readonly forks: Fork;
 }
 
 export type TableName = keyof Tables;
@@ -938,6 +940,7 @@ export const TABLE_NAMES: readonly TableName[] = [
   "backups",
   "releases",
   "standbys",
+  "forks",
 ];
 
 /** A directory of an image. The Engine copies it, with its owner, to a volume that is empty. */

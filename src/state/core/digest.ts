@@ -42,7 +42,10 @@ export class Digester {
   digest(state: StateTables): string {
     const whole = new Hash64();
     for (const table of TABLE_NAMES) {
-      whole.add(`${table}:${state.table(table).size};`);
+      const { size } = state.table(table);
+      // A manager of the previous release must get the same hash, and does not know the newest table.
+      if (table === "forks" && size === 0) continue;
+      whole.add(`${table}:${size};`);
       for (const row of state.rows(table).all()) whole.add(this.#rowHash(table, row));
     }
     return whole.hex();

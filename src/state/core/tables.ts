@@ -1,5 +1,6 @@
 import { assert } from "../../base/errors.ts";
 import { newSortedTexts, type SortedSet } from "../../base/sorted-set.ts";
+import type { Fork } from "../../model/forks/fork.ts";
 import { affinityNames } from "../../model/service/affinity.ts";
 import { labelledHosts } from "../../model/service/host-routes.ts";
 import { hasMounts } from "../../model/service/local-volumes.ts";
@@ -246,6 +247,7 @@ function newTables(): TableSet {
     access: new Table<AccessEntry>(),
     releases: new Table<Release>(),
     standbys: new Table<Standby>(),
+    forks: new Table<Fork>(),
   };
 }
 

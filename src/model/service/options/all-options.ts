@@ -14,6 +14,7 @@ import { DATA } from "./data.ts";
 import { EXPOSED_PORTS } from "./exposed-ports.ts";
 import { FAILOVER } from "./failover.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
+import { FORK } from "./fork.ts";
 import { HOOKS } from "./hooks.ts";
 import { HOST_CHECK } from "./host-check.ts";
 import { HOST_GUARD } from "./host-guard.ts";
@@ -46,6 +47,7 @@ const OPTIONS = {
   scale: SCALE,
   publishAddresses: PUBLISH_ADDRESSES,
   isInternal: INTERNAL,
+  forkOf: FORK,
   hostRoutes: HOST_NAMES,
   hostProtocol: HOST_PROTOCOL,
   hostCheck: HOST_CHECK,

@@ -1,0 +1,71 @@
+import type { Labels } from "../api/service-spec.ts";
+import type { RowMeta } from "../state/row-meta.ts";
+import { scoped, stackOf, unscoped } from "../state/stack-names.ts";
+import type { StateView } from "../state/view.ts";
+import { isDirectory, storedName } from "../volumes/directories.ts";
+
+/**
+ * A *fork* is a sealed copy of a compose project, with its data from one moment (docs/design/forks.md). The
+ * project that it copies is called *production*. The row's id is the fork's own project name. It exists
+ * before the fork's first object and outlasts its last one, so whatever has that name is sealed.
+ */
+export interface Fork extends RowMeta {
+  /** The name of production. */
+  readonly of: string;
+  /** A `rehearsal` and the `check` of a backup are temporary. */
+  readonly purpose: "staging" | "rehearsal" | "check";
+  /** Who has made it, as text for users. */
+  readonly by: string;
+  /** The node with all its tasks and data. */
+  readonly nodeId: string;
+  /**
+   * - `clearing`: what an earlier copy has left is being removed.
+   * - `copying`: its volumes are being filled, and it has no services.
+   * - `started`: it was deployed, and its releases tell whether it works.
+   * - `failed`: it could not be copied or deployed, and `message` says why.
+   * - `removing`: its services and data are being removed, and then this row.
+   */
+  readonly state: "clearing" | "copying" | "started" | "failed" | "removing";
+  readonly message: string;
+  /** The number of production's release with which it began. */
+  readonly release: number;
+  /** The moment of its data. 0 until a copy of the present data is made. */
+  readonly dataAtMs: number;
+  readonly volumes: readonly ForkedVolume[];
+  /** The only destinations outside that its tasks may reach, each as HOST:PORT. */
+  readonly allowed: readonly string[];
+  /** The host name of its site, which asks for a password. Empty: it has none. */
+  readonly host: string;
+  /** When the leader removes a temporary fork, unless its user renews it. 0: never. */
+  readonly expiresAtMs: number;
+}
+
+export interface ForkedVolume {
+  /** The volume or directory of production. `forkedVolumeName` gives that of the copy. */
+  readonly from: string;
+  readonly bytes: number;
+}
+
+/** The fork to which an object with these labels belongs. */
+export function forkOf(view: StateView, labels: Labels | undefined): Fork | undefined {
+  return view.table("forks").get(stackOf(labels));
+}
+
+export function isFork(view: StateView, stack: string): boolean {
+  return view.table("forks").get(stack) !== undefined;
+}
+
+/**
+ * The fork's own name for a volume, network, secret or config that its file calls `name`. That may be a name
+ * in production, in the fork itself, or of no project, as with `name` or `external`.
+ */
+export function forkedName({ id, of }: Pick<Fork, "id" | "of">, name: string): string {
+  if (unscoped(id, name) !== name) return name;
+  const own = unscoped(of, name);
+  return scoped(id, own === name ? `external-${name}` : own);
+}
+
+/** The fork's volume in place of a volume, or of a directory of the host (`PROJECT:PATH`). */
+export function forkedVolumeName(fork: Pick<Fork, "id" | "of">, name: string): string {
+  return isDirectory(name) ? scoped(fork.id, storedName(name)) : forkedName(fork, name);
+}

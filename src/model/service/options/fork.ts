@@ -1,0 +1,28 @@
+import {
+  labelsWith,
+  NO_CLAIMS,
+  NO_CONFLICTS,
+  OPTION_DEFAULTS,
+  type ServiceOption,
+} from "./option.ts";
+
+/** On the services, networks and volumes of a fork. Its value is the name of production. */
+export const FORK_LABEL = "swarmd.fork";
+
+/** The project of whose fork the service is a part. Null for any other service. */
+export const FORK: ServiceOption<string | null> = {
+  ...OPTION_DEFAULTS,
+  claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
+  labels: [
+    {
+      key: FORK_LABEL,
+      allowed: "the name of a project",
+      effect: "The service belongs to a sealed copy of that project. Set by swarmd compose fork.",
+      accepts: value => value !== "",
+    },
+  ],
+  read: labels => labels[FORK_LABEL] ?? null,
+  ofTasks: labels => labelsWith(labels, key => key === FORK_LABEL),
+  novelty: { name: "forks", version: "0.9", isUsed: of => of !== null },
+};
