@@ -70,6 +70,8 @@ export const STACK_REQUEST_SHAPE = struct("stack", {
   Consents: STRINGS,
   /** Fingerprints of the advice that the client has shown. Stored in the release. */
   Advice: STRINGS,
+  /** The request was made for production, and is tried in a fork of it. It needs no consents there. */
+  Rehearses: BOOL,
 });
 
 export type StackRequest = TypeOf<typeof STACK_REQUEST_SHAPE>;

@@ -25,12 +25,20 @@ export function withFullNames<S extends ServiceSpec>(
 ): S {
   const stack = stackOf(spec.Labels);
   if (stack === "") return spec;
+  return withNamesInLabels(spec, (name, key) =>
+    isChosen(name, present.Labels?.[key]?.match(NAME) ?? []) ? scoped(stack, name) : name,
+  );
+}
+
+/** Replaces each name in these labels. */
+export function withNamesInLabels<S extends ServiceSpec>(
+  spec: S,
+  rename: (name: string, key: string) => string,
+): S {
   const Labels = { ...spec.Labels };
   for (const key of LABELS) {
     const text = Labels[key];
-    if (text === undefined) continue;
-    const had = present.Labels?.[key]?.match(NAME) ?? [];
-    Labels[key] = text.replace(NAME, name => (isChosen(name, had) ? scoped(stack, name) : name));
+    if (text !== undefined) Labels[key] = text.replace(NAME, name => rename(name, key));
   }
   return { ...spec, Labels };
 }

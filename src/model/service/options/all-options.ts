@@ -14,7 +14,7 @@ import { DATA } from "./data.ts";
 import { EXPOSED_PORTS } from "./exposed-ports.ts";
 import { FAILOVER } from "./failover.ts";
 import { FIXED_ADDRESSES } from "./fixed-addresses.ts";
-import { FORK } from "./fork.ts";
+import { FORK, FORK_SITES } from "./fork.ts";
 import { HOOKS } from "./hooks.ts";
 import { HOST_CHECK } from "./host-check.ts";
 import { HOST_GUARD } from "./host-guard.ts";
@@ -48,6 +48,7 @@ const OPTIONS = {
   publishAddresses: PUBLISH_ADDRESSES,
   isInternal: INTERNAL,
   forkOf: FORK,
+  forkRoutes: FORK_SITES,
   hostRoutes: HOST_NAMES,
   hostProtocol: HOST_PROTOCOL,
   hostCheck: HOST_CHECK,

@@ -1,3 +1,4 @@
+import { type HostRoute, parseHostRoutes } from "./host-names.ts";
 import {
   labelsWith,
   NO_CLAIMS,
@@ -25,4 +26,24 @@ export const FORK: ServiceOption<string | null> = {
   read: labels => labels[FORK_LABEL] ?? null,
   ofTasks: labels => labelsWith(labels, key => key === FORK_LABEL),
   novelty: { name: "forks", version: "0.9", isUsed: of => of !== null },
+};
+
+export const FORK_SITE_LABEL = "swarmd.fork.site";
+
+/** The sites that the service would have in production. The reverse proxy does not serve them. */
+export const FORK_SITES: ServiceOption<readonly HostRoute[]> = {
+  ...OPTION_DEFAULTS,
+  claims: NO_CLAIMS,
+  conflicts: NO_CONFLICTS,
+  labels: [
+    {
+      key: FORK_SITE_LABEL,
+      allowed: "host names, as in swarmd.host",
+      effect:
+        "The names with which swarmd checks the service in a fork. No visitor reaches them. Set by swarmd.",
+      accepts: value => parseHostRoutes(value) !== null,
+    },
+  ],
+  read: labels => parseHostRoutes(labels[FORK_SITE_LABEL] ?? "") ?? [],
+  novelty: { name: "forks", version: "0.9", isUsed: routes => routes.length > 0 },
 };
