@@ -5,6 +5,7 @@ export interface Entrances {
   readonly ports: readonly unknown[];
   readonly hostRoutes: readonly unknown[];
   readonly traefikRoutes: readonly unknown[];
+  readonly forkRoutes: readonly unknown[];
 }
 
 /**
@@ -21,11 +22,11 @@ export interface CallerSigns {
 
 /** Whether visitors or other services call a service. */
 export function hasCallers(
-  { ports, hostRoutes, traefikRoutes }: Entrances,
+  { ports, hostRoutes, traefikRoutes, forkRoutes }: Entrances,
   { hasDependants = false, keepsData = false, tasks = [] }: CallerSigns = {},
 ): boolean {
   return (
-    ports.length + hostRoutes.length + traefikRoutes.length > 0 ||
+    ports.length + hostRoutes.length + traefikRoutes.length + forkRoutes.length > 0 ||
     hasDependants ||
     keepsData ||
     tasks.some(({ status }) => status.listening !== undefined)

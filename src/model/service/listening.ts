@@ -55,9 +55,9 @@ export function reportsListening(service: ServiceSettings): boolean {
   return awaitsListening(service) || (isReachable && !isJob && main === null);
 }
 
-/** The ports to which the edge sends requests. */
-export function routedPorts({ hostRoutes, traefikRoutes }: ServiceSettings): readonly number[] {
-  return [...hostRoutes, ...traefikRoutes]
+/** The ports to which the edge sends requests, or would send them if the service were not in a fork. */
+export function routedPorts(service: ServiceSettings): readonly number[] {
+  return [...service.hostRoutes, ...service.traefikRoutes, ...service.forkRoutes]
     .filter(({ redirect }) => redirect === undefined)
     .map(({ target }) => target);
 }

@@ -1,5 +1,6 @@
 import type { NamedSpec, ServiceSpec } from "../api/service-spec.ts";
 import { EDGE_ID } from "../state/edge.ts";
+import type { HostProtocol } from "../state/host-protocol.ts";
 import { releasesOf } from "../state/releases.ts";
 import type { Task } from "../state/rows.ts";
 import { SITE_CHECKS_MAX, type SiteCheck } from "../state/site-check.ts";
@@ -7,11 +8,48 @@ import { stackOf, unscoped } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";
 import { serverOf } from "./database-servers.ts";
 import { HostRoutes } from "./host-routes.ts";
-import { routeKey } from "./options/host-names.ts";
+import { type HostRoute, routeKey } from "./options/host-names.ts";
 import { readService } from "./read-service.ts";
 
 /** Replaces the `*` of a wildcard host name in a request. */
 const WILDCARD_PART = "swarmd-check";
+
+/** A route at which the tasks of a service are judged. */
+interface Site extends HostRoute {
+  /** As in `SiteCheck.site`. */
+  readonly key: string;
+  readonly protocol: HostProtocol;
+  /** False for a site of production in a fork, which only checks can reach. */
+  readonly isServed: boolean;
+}
+
+/**
+ * The routes that the reverse proxy serves, and those that a fork has inherited. The key of an inherited one
+ * names the fork, so that nothing that is known of production's site counts for it, or the other way round.
+ */
+export function sitesOfSpec(view: StateView, spec: ServiceSpec): readonly Site[] {
+  const { forkRoutes, hostProtocol: protocol } = readService(spec);
+  const served = new HostRoutes(view)
+    .served(spec)
+    .map(route => ({ ...route, key: routeKey(route), isServed: true }));
+  const inherited = forkRoutes.map(route => {
+    const key = siteInFork(stackOf(spec.Labels), routeKey(route));
+    return { ...route, key, protocol, isServed: false };
+  });
+  return [...served, ...inherited];
+}
+
+/** The key of production's site in a fork. The path stays at its end, where nodes look for it. */
+export function siteInFork(fork: string, site: string): string {
+  return `[${fork}] ${site}`;
+}
+
+/** The sites that the leader judges. Those of a fork need no reverse proxy. */
+export function judgedSites(view: StateView, spec: ServiceSpec): readonly Site[] {
+  const isEdgeOn = view.table("edge").get(EDGE_ID) !== undefined;
+  if (!isEdgeOn && readService(spec).forkRoutes.length === 0) return [];
+  return sitesOfSpec(view, spec).filter(({ isServed }) => isEdgeOn || !isServed);
+}
 
 /**
  * The HTTP requests that show whether tasks of this spec serve their sites: one for each port and path.
@@ -25,27 +63,29 @@ export function siteChecks(
   const { hostCheck } = readService(spec);
   // `hostCheck` is the path to request. Null turns the checks off, and empty means each site's own path.
   if (hostCheck === null) return [];
-  const isEdgeOn = view.table("edge").get(EDGE_ID) !== undefined;
-  if (!isEdgeOn) return [];
   const checks = new Map<string, SiteCheck>();
   const routes = new HostRoutes(view);
-  for (const route of routes.served(spec)) {
-    const { host, target: port, protocol, redirect } = route;
-    const site = routeKey(route);
+  for (const route of judgedSites(view, spec)) {
+    const { key: site, host, target: port, protocol, redirect, isServed } = route;
     const path = hostCheck || `${route.path}/`;
     const isLeftOut = among !== undefined && !among.includes(site);
-    const isInMaintenance = view.table("maintenance").get(host)?.isOn === true;
+    const isInMaintenance = isServed && view.table("maintenance").get(host)?.isOn === true;
     if (redirect !== undefined || isInMaintenance || isLeftOut) continue;
     const check = { site, host: host.replace("*", WILDCARD_PART), path, port, protocol };
     if (checks.has(`${port}${path}`)) continue;
     // The paths below this route that other routes serve. A redirect to one of them leaves the task.
-    const otherPaths = routes
-      .at(host)
-      .map(other => other.route.path)
-      .filter(other => other.startsWith(`${route.path}/`));
+    const otherPaths = (isServed ? routes.at(host).map(at => at.route) : routesOfFork(view, spec))
+      .filter(other => other.host === host && other.path.startsWith(`${route.path}/`))
+      .map(other => other.path);
     checks.set(`${port}${path}`, { ...check, ...(otherPaths.length > 0 && { otherPaths }) });
   }
   return [...checks.values()].slice(0, SITE_CHECKS_MAX);
+}
+
+/** The inherited routes of all services in the fork of this spec. */
+function routesOfFork(view: StateView, spec: ServiceSpec): readonly HostRoute[] {
+  const { services = [] } = releasesOf(view, stackOf(spec.Labels)).at(-1) ?? {};
+  return services.flatMap(other => readService(other).forkRoutes);
 }
 
 /**
@@ -76,5 +116,5 @@ export function backendChecks(view: StateView, spec: NamedSpec, old: Task): read
 
 /** The routes of the spec, as in `SiteCheck.site`. */
 export function siteKeys(view: StateView, spec: ServiceSpec): readonly string[] {
-  return new HostRoutes(view).served(spec).map(routeKey);
+  return sitesOfSpec(view, spec).map(({ key }) => key);
 }

@@ -54,8 +54,8 @@ function newWait(draft: ServiceDraft, { tasks }: Slot, successor: Task): ClientW
  * optional, because its visitors need it.
  */
 function isOptional({ view, service }: ServiceDraft): boolean {
-  const { hostRoutes, traefikRoutes } = readService(service.spec);
-  if (hostRoutes.length + traefikRoutes.length > 0) return false;
+  const { hostRoutes, traefikRoutes, forkRoutes } = readService(service.spec);
+  if (hostRoutes.length + traefikRoutes.length + forkRoutes.length > 0) return false;
   const dependencies = servicesAfter(view, service).flatMap(({ spec }) =>
     readService(spec).startsAfter.filter(
       ({ name }) => findDependency(full => view.serviceByName(full), spec, name)?.id === service.id,

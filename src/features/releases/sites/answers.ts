@@ -1,8 +1,11 @@
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import { askAll, type QuestionCarrier } from "../../../model/node/ask.ts";
-import { HostRoutes } from "../../../model/service/host-routes.ts";
-import { routeKey } from "../../../model/service/options/host-names.ts";
-import { siteChecks, siteKeys } from "../../../model/service/site-checks.ts";
+import {
+  judgedSites,
+  siteChecks,
+  siteKeys,
+  sitesOfSpec,
+} from "../../../model/service/site-checks.ts";
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { ANSWER_MS } from "../../../model/sites/thresholds.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
@@ -121,19 +124,15 @@ export function answeredSites(
   answers: readonly CheckResult[],
 ): readonly string[] {
   const asked = answers.filter(({ status }) => isAnswer(status)).map(({ check }) => check.site);
-  const alike = Map.groupBy(
-    new HostRoutes(view).served(spec),
-    ({ target, path }) => `${target}${path}`,
-  );
+  const alike = Map.groupBy(sitesOfSpec(view, spec), ({ target, path }) => `${target}${path}`);
   return [...alike.values()]
-    .map(routes => routes.map(routeKey))
+    .map(routes => routes.map(({ key }) => key))
     .filter(sites => sites.some(site => asked.includes(site)))
     .flat();
 }
 
 export function sitesOfStack(view: StateView, stack: string): readonly Service[] {
-  if (view.table("edge").size === 0) return [];
-  return servicesOfStack(view, stack).filter(({ spec }) => siteKeys(view, spec).length > 0);
+  return servicesOfStack(view, stack).filter(({ spec }) => judgedSites(view, spec).length > 0);
 }
 
 interface ServiceAnswers {
