@@ -57,7 +57,7 @@ export interface DataPath extends TaskNetworks {
 }
 
 export type DataPathAnswers = Answerers<
-  "network" | "probe-open" | "probe-run" | "probe-close" | "probe-links"
+  "network" | "refused-lookups" | "probe-open" | "probe-run" | "probe-close" | "probe-links"
 >;
 
 /** For nodes without overlay networks. */
@@ -110,6 +110,7 @@ export class NoDataPath extends NoNetworks implements DataPath {
 
   readonly answers: DataPathAnswers = {
     network: refuse,
+    "refused-lookups": refuse,
     "probe-open": refuse,
     "probe-run": refuse,
     "probe-close": refuse,

@@ -2,6 +2,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { addressesOf, type EngineRecord, type OverlayMesh } from "../model/state/overlay.ts";
 import { endpointDevice } from "./core/names.ts";
+import type { ResolvedNames } from "./core/seal.ts";
 import type { OverlayTable, TableSnapshot } from "./core/table.ts";
 import { StateFile } from "./state-file.ts";
 
@@ -26,6 +27,8 @@ export interface LocalEndpoint {
   readonly device: string;
   /** Path of the container's network namespace; empty if it is not connected. */
   readonly sandbox: string;
+  /** It has no way out. This is kept here, because a container may still run when it has left the tables. */
+  readonly isInternal?: true;
 }
 
 interface Stored {
@@ -41,6 +44,7 @@ interface Stored {
    * is listed by network/address, with the UDP ports that it serves through the ingress network.
    */
   readonly bridged?: readonly (readonly [string, readonly number[]])[];
+  readonly resolved?: readonly (readonly [string, readonly string[]])[];
 }
 
 export interface LocalStateOptions {
@@ -67,6 +71,8 @@ export class LocalState {
   readonly nameservers = new Map<string, readonly string[]>();
   readonly leases = new Map<string, string>();
   readonly bridged = new Map<string, readonly number[]>();
+  /** Saved, because programs remember the addresses of a name for longer than a restart of the daemon. */
+  resolved: ResolvedNames = new Map();
   /** Whether local.json was missing, because it was lost or this node is new. `recover` resets this. */
   isLost = false;
 
@@ -87,6 +93,7 @@ export class LocalState {
     for (const [key, list] of stored?.nameservers ?? []) state.nameservers.set(key, list);
     for (const [key, ports] of stored?.bridged ?? []) state.bridged.set(key, ports);
     for (const [key, taskId] of stored?.leases ?? []) state.leases.set(key, taskId);
+    state.resolved = new Map(stored?.resolved);
     return state;
   }
 
@@ -114,6 +121,7 @@ export class LocalState {
       nameservers: [...this.nameservers],
       leases: [...this.leases],
       bridged: [...this.bridged],
+      ...(this.resolved.size > 0 && { resolved: [...this.resolved] }),
     }));
   }
 
@@ -125,7 +133,12 @@ export class LocalState {
       for (const endpoint of endpoints) {
         if (this.endpoints.has(endpoint.id)) continue;
         const device = endpointDevice(endpoint.id);
-        this.endpoints.set(endpoint.id, { ...endpoint, networkId, device });
+        const isInternal = table
+          .network(networkId)
+          ?.endpoints.values()
+          .some(row => row.addr === endpoint.addr && row.isInternal);
+        const flags = isInternal === true && { isInternal };
+        this.endpoints.set(endpoint.id, { ...endpoint, networkId, device, ...flags });
       }
     }
     await this.save();

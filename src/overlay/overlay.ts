@@ -24,6 +24,7 @@ import {
   planHostRules,
   planNetwork,
 } from "./core/plan.ts";
+import { withAnswer } from "./core/seal.ts";
 import { OverlayTable } from "./core/table.ts";
 import { type GuardRules, planGuard } from "./core/tunnel-guard.ts";
 import { OverlayCounters } from "./counters.ts";
@@ -174,7 +175,13 @@ export class Overlay implements DataPath {
         deps.logger.warn("an address did not match its lease", { network: networkId, what });
       },
     });
-    this.#naming = new Naming({ ...deps, nodeId: options.nodeId, table, state });
+    this.#naming = new Naming({
+      ...deps,
+      nodeId: options.nodeId,
+      table,
+      state,
+      openWay: (name, addrs) => this.#openWay(name, addrs),
+    });
     this.#mesh = new Mesh(options, {
       ...deps,
       hosts: () => table.hosts,
@@ -250,7 +257,19 @@ export class Overlay implements DataPath {
       meshProblem: () => this.#mesh.problem ?? this.#meshKeeper.problem,
       troubles: () => this.troubles(),
     });
-    this.#reports = new Reports({ ...parts, audits, prober: this.#prober, facts });
+    const { refused } = this.#naming;
+    this.#reports = new Reports({ ...parts, audits, prober: this.#prober, facts, refused });
+  }
+
+  /** Lets the forks that may reach a name connect to these addresses of it. */
+  async #openWay(name: string, addrs: readonly string[]): Promise<void> {
+    const id = this.networks().find(({ ingress }) => ingress)?.id ?? "";
+    const ingress = this.#table.network(id);
+    if (ingress === undefined) return;
+    const before = this.#state.resolved;
+    this.#state.resolved = withAnswer(before, ingress, name, addrs);
+    const isNew = !deepEqual([...before], [...this.#state.resolved]);
+    await Promise.all([this.#programs.attempt(id), isNew && this.#state.save()]);
   }
 
   counts(): DataPathCounts {
@@ -332,6 +351,8 @@ export class Overlay implements DataPath {
       belongsToTask: (networkId: string, addr: string) =>
         this.#attachments.belongsToTask(networkId, addr),
       macOf: (networkId: string, addr: string) => this.#attachments.macOf(networkId, addr),
+      isInternal: (networkId: string, addr: string) =>
+        this.#attachments.isInternalAt(networkId, addr),
       lease: (networkId: string, asked: AskedAddress) =>
         this.#attachments.lease(networkId, asked, this.#stop.signal),
       release: (networkId: string, addr: string) => this.#leases.release(networkId, addr),
@@ -578,6 +599,7 @@ export class Overlay implements DataPath {
       nodeId: this.#options.nodeId,
       joined: this.#state.joined(),
       used: this.#state.used(),
+      resolved: this.#state.resolved,
       ipv6: this.#local.facts.ipv6,
       publishes: this.#local.facts.publishingProblem === null,
       underlay: this.#local.underlay,

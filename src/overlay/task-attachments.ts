@@ -27,6 +27,7 @@ import type { PreparedNetworks } from "../worker/networks.ts";
 import { strandedBefore } from "./core/flows.ts";
 import { gatewayOf } from "./core/names.ts";
 import { ipv6Problem } from "./core/plan.ts";
+import { whyUnsealed } from "./core/seal.ts";
 import type { OverlayTable } from "./core/table.ts";
 import { ingressReplyRouteOf } from "./ingress-reply-route.ts";
 import type { Flows } from "./kernel/flows.ts";
@@ -123,6 +124,11 @@ export class TaskNetworkAttachments {
     return this.#endpointAt(networkId, addr)?.mac || null;
   }
 
+  /** Whether the task with this address must have no way out. */
+  isInternalAt(networkId: string, addr: string): boolean {
+    return this.#endpointAt(networkId, addr)?.isInternal === true;
+  }
+
   #endpointAt(networkId: string, addr: string): OverlayEndpoint | undefined {
     const endpoints = this.#deps.table.network(networkId)?.endpoints.values() ?? [];
     return [...endpoints].find(
@@ -141,9 +147,11 @@ export class TaskNetworkAttachments {
     const dns = readService(spec).container.DNSConfig;
     const own = dns?.Nameservers ?? [];
     const endpoints: PreparedNetworks["endpoints"][number][] = [];
+    const networks: OverlayNetwork[] = [];
     let nameserver = "";
     for (const attachment of ordered) {
       const network = await this.#ready(attachment.networkId, signal);
+      networks.push(network);
       const networkId = await this.#ensureOnEngine(network, signal);
       const { addr, addr6 } = byFamily(attachment.addresses);
       // The endpoint gets no aliases: swarmd's DNS server answers them, for all tasks of the service.
@@ -153,6 +161,7 @@ export class TaskNetworkAttachments {
       endpoints.push({ networkId, endpoint });
       if (!network.ingress) nameserver ||= gatewayOf(network, "ipv4");
     }
+    requireSeal(spec, networks);
     await this.#saveNameservers(ordered, own);
     await this.#saveBridged(ordered, readService(spec).ports);
     // A task that is only on the ingress network has no DNS server of swarmd.
@@ -162,13 +171,9 @@ export class TaskNetworkAttachments {
       nameservers: [nameserver],
       resolverOptions: withoutNdots(dns?.Options ?? [], await hostResolverOptions()),
       resolver: { nameserver, ...resolverSettings(dns ?? {}, await engineSearchSettings()) },
-      isInternal: ordered.every(({ networkId }) => this.#isInternal(networkId)),
+      isInternal: networks.every(({ internal }) => internal),
       hostHasIpv6: this.#deps.local.facts.ipv6,
     };
-  }
-
-  #isInternal(networkId: string): boolean {
-    return this.#deps.table.network(networkId)?.network.internal === true;
   }
 
   /** Adds the routes and rules that need the running container. */
@@ -403,6 +408,14 @@ export class TaskNetworkAttachments {
     const text = `overlay networks are not available on this node: ${problem}`;
     throw new SwarmError("failed_precondition", text);
   }
+}
+
+function requireSeal(spec: ServiceSpec, networks: readonly OverlayNetwork[]): void {
+  const { forkOf, ports } = readService(spec);
+  const task = { isOfFork: forkOf !== null, hasHostPorts: ports.some(isHostPort) };
+  const why = whyUnsealed(task, networks);
+  if (why === null) return;
+  throw new SwarmError("failed_precondition", `the task would break the seal of a fork: ${why}`);
 }
 
 /** Driver options of the attachment, for the Engine. */

@@ -140,6 +140,7 @@ export class SwitchTables {
       used: new Set(),
       ipv6: true,
       publishes: true,
+      resolved: new Map(),
       underlay: { mtu: 1_500, hasAddr: true },
       mesh: null,
     });

@@ -57,7 +57,7 @@ function scriptOf(family: IpFamily, ingress: boolean): string {
       peers: new Map(),
       routes: new Map(),
       locals: new Set(),
-      internal: new Set(),
+      allowed: new Set(),
       vips: new Map([[vip, backends]]),
       ports: new Map(ingress ? [["tcp . 80", { target: 80, backends, at: [] }]] : []),
     };

@@ -1,4 +1,5 @@
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { allowedOn } from "../../model/forks/allowed.ts";
 import { usesIngressIn } from "../../model/service/host-routes.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Network } from "../../model/state/rows.ts";
@@ -36,7 +37,8 @@ export function vipFamiliesOf(network: Network | undefined): readonly IpFamily[]
 
 /**
  * The cluster's networks of a service: the ingress network if it publishes ports, then those of its
- * spec in their order (SwarmKit allocator taskCreateNetworkAttachments).
+ * spec in their order (SwarmKit allocator taskCreateNetworkAttachments). The ingress network is also the way
+ * to the allowed destinations of a fork.
  */
 export function attachmentsOf(
   view: StateView,
@@ -44,7 +46,8 @@ export function attachmentsOf(
 ): Allocation<readonly Attachment[]> {
   const value: Attachment[] = [];
   const { networks } = readService(spec);
-  if (usesIngressIn(view, spec)) {
+  const own = networks.map(({ Target }) => ({ networkId: Target }));
+  if (usesIngressIn(view, spec) || allowedOn(view, own)?.length) {
     const ingress = ingressNetwork(view);
     if (ingress === undefined) return { ok: false, message: waitReason("noIngress", {}) };
     value.push({ networkId: ingress.id, aliases: [] });

@@ -1,5 +1,6 @@
 import { addTo } from "../../base/lookups.ts";
 import type { PortConfig } from "../../model/api/service-spec.ts";
+import { allowedOn, forkOfNetwork } from "../../model/forks/allowed.ts";
 import { summarize, type TableSummary } from "../../model/node/data-path.ts";
 import { knownHostname } from "../../model/service/container-hostname.ts";
 import { addressesAt, type PublishAddresses } from "../../model/service/options/publish-address.ts";
@@ -187,6 +188,10 @@ export class NetworkTables {
         before,
         event.after === null ? [] : this.#serviceItems(event.after, view),
       );
+    } else if (event.table === "forks") {
+      // The row has the allowed destinations of the fork's tasks.
+      const tasks = view.tasksOfNode((event.after ?? event.before)?.nodeId ?? "");
+      for (const task of tasks) yield* this.#replace([], endpointsOf(task, view));
     } else if (event.table === "releases" && changesSides(event.before, event.after)) {
       const release = event.after ?? event.before;
       const tasks = release === null ? [] : this.#tasksOfStack(release, view);
@@ -396,12 +401,14 @@ function networkOf(view: StateView, network: Network): OverlayNetwork {
   const [cluster] = view.table("cluster").all();
   const { [MTU_OPTION]: asked } = spec.Options ?? {};
   const mtu = asked === undefined ? null : parseMtu(asked);
+  const fork = forkOfNetwork(network);
   return {
     id: network.id,
     name: spec.Name,
     vni: network.vni,
     subnets: network.subnets,
-    internal: spec.Internal === true,
+    internal: spec.Internal === true || fork !== undefined,
+    ...(fork !== undefined && { fork }),
     attachable: spec.Attachable === true,
     ingress: spec.Ingress === true,
     encrypted: isEncrypted(network),
@@ -464,6 +471,9 @@ function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
   const wait = waitOfEndpoint(task);
   const side = sideOf(view, task);
   const isAlive = task.status.hasExited !== true;
+  const allowed = allowedOn(view, task.networks);
+  const service = readService(spec);
+  const isInternal = service.isInternal || service.forkOf !== null || allowed !== null;
   return task.networks.flatMap(({ networkId, addresses, mac, aliases }) => {
     const own = byFamily(addresses);
     if (addressesOf(own).length === 0) return [];
@@ -485,7 +495,8 @@ function possibleEndpointsOf(task: Task, view: StateView): OverlayEndpoint[] {
       nodeId: task.nodeId,
       ...own,
       ...(mac !== undefined && { mac }),
-      ...(readService(spec).isInternal && { isInternal: true }),
+      ...(isInternal && { isInternal }),
+      ...(allowed !== null && allowed.length > 0 && { allowed }),
       serving: isAlive && isServing(view, task) && !standsBack,
       ...(isShuttingDown(view, task) && { ending: true }),
       ...(isAlive && (standsBack || isLastResort(view, task)) && { lastResort: true }),

@@ -182,3 +182,14 @@ export function summarize(
  * phase takes a second, or 20 on a very slow host.
  */
 export const PROBE_PHASE_MS = 60_000;
+
+export const REFUSED_NAMES_MAX = 20;
+
+/** Whether a name from a DNS query can be shown to users. A query may contain any bytes. */
+export function isLookedUpName(name: string): boolean {
+  return /^[\w.-]{1,255}$/.test(name);
+}
+
+export const decodeRefusedNames = json.object({
+  names: json.list(REFUSED_NAMES_MAX, json.where(json.text(), isLookedUpName)),
+});

@@ -15,6 +15,7 @@ import {
   decodeLinkReport,
   decodeNetworkReport,
   decodeProbeReport,
+  decodeRefusedNames,
   type LinkProbe,
   PROBE_PHASE_MS,
   type ProbePlan,
@@ -437,6 +438,11 @@ const KINDS = {
   network: kind<{ readonly networkId: string }>()({
     timeoutMs: 3_000,
     decode: decodeNetworkReport,
+  }),
+  /** The names outside that tasks on these networks of a fork were not allowed to look up. */
+  "refused-lookups": kind<{ readonly networkIds: readonly string[] }>()({
+    timeoutMs: 3_000,
+    decode: decodeRefusedNames,
   }),
   /** Opens ports for the probes of other nodes. They close by themselves if no "probe-close" follows. */
   "probe-open": kind<{ readonly plan: ProbePlan }>()({

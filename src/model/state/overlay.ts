@@ -104,6 +104,8 @@ export interface OverlayNetwork {
   readonly vni: number;
   readonly subnets: readonly OverlaySubnet[];
   readonly internal: boolean;
+  /** The name of the fork whose sealed network this is. */
+  readonly fork?: string;
   readonly attachable: boolean;
   readonly ingress: boolean;
   readonly encrypted: boolean;
@@ -166,6 +168,13 @@ export interface OverlayService {
   readonly wait?: ClientWait;
 }
 
+/** A TCP port outside the cluster. */
+export interface Destination {
+  /** A name in lower case, or an address. */
+  readonly host: string;
+  readonly port: number;
+}
+
 /** A task or a standalone container on one network. */
 export interface OverlayEndpoint {
   /** overlayItemId(networkId, taskId). */
@@ -189,6 +198,8 @@ export interface OverlayEndpoint {
   readonly mac?: string;
   /** The task has no way out of the cluster, although it is on the ingress network. */
   readonly isInternal?: true;
+  /** The exceptions to `isInternal`, for a task of a fork. */
+  readonly allowed?: readonly Destination[];
   /** Whether the endpoint gets new connections: it runs, is healthy and should continue. */
   readonly serving: boolean;
   /** The task shuts down: it still runs, but gets no new connections. */

@@ -108,6 +108,37 @@ function ednsBytes(view: DataView, at: number): number {
   return Math.min(MAX_EDNS_BYTES, Math.max(MAX_UDP_BYTES, view.getUint16(at + 3)));
 }
 
+/** The addresses in the answer section of a message. A damaged record ends the list. */
+export function addressesIn(message: Uint8Array): readonly string[] {
+  const question = readName(message);
+  if (question === null) return [];
+  const view = new DataView(message.buffer, message.byteOffset, message.byteLength);
+  const addrs: string[] = [];
+  let at = question.end + 4;
+  for (let left = view.getUint16(6); left > 0; left -= 1) {
+    // After its name, a record has ten bytes that begin with its type and end with the length of its data.
+    const data = endOfName(message, at) + 10;
+    if (data > message.length) break;
+    const [type, length] = [view.getUint16(data - 10), view.getUint16(data - 2)];
+    at = data + length;
+    if (at > message.length) break;
+    const bytes = message.subarray(data, at);
+    if (type === TYPE.a && length === 4) addrs.push(bytes.join("."));
+    if (type === TYPE.aaaa && length === 16) addrs.push(ipText(BigInt(`0x${bytes.toHex()}`)));
+  }
+  return addrs;
+}
+
+/** A name ends with an empty label, or with a pointer of two bytes (RFC 1035 section 4.1.4). */
+function endOfName(message: Uint8Array, start: number): number {
+  for (let at = start; ;) {
+    const length = message[at] ?? 0;
+    if (length === 0) return at + 1;
+    if (length > MAX_LABEL_BYTES) return at + 2;
+    at += 1 + length;
+  }
+}
+
 export type AnswerRecord =
   | { readonly type: typeof TYPE.a | typeof TYPE.aaaa; readonly addr: string }
   | { readonly type: typeof TYPE.ptr; readonly name: string };

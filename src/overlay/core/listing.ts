@@ -94,7 +94,7 @@ function compareFamily(
 function expectedElements({
   hosts,
   self,
-  internal,
+  allowed,
   targets,
   slots,
 }: Rules): ReadonlyMap<string, readonly string[]> {
@@ -103,7 +103,7 @@ function expectedElements({
     ["hosts", [...hosts].map(hostElement)],
     ["zones", [...hosts].map(zoneElement)],
     ["self", [...self].map(addr => `${addr} . ${addr}`)],
-    ["internal", [...internal]],
+    ["allowed", [...allowed]],
     ["target", [...targets].map(([key, target]) => `${key} : ${target}`)],
     ["svc", served.map(([key, backends]) => `${key} : jump n${backends.length}`)],
     [

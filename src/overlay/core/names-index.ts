@@ -101,9 +101,10 @@ export class NetworkNames {
     return this.#endpoints.get(KEY.address + addr).at(-1)?.side;
   }
 
-  /** Whether the task with this address has no way out of the cluster. */
-  isInternalAt(addr: string): boolean {
-    return this.#endpoints.get(KEY.address + addr).at(-1)?.isInternal === true;
+  /** Whether the name is an allowed destination of the fork's task with this address. */
+  isAllowedAt(addr: string, name: string): boolean {
+    const allowed = this.#endpoints.get(KEY.address + addr).at(-1)?.allowed ?? [];
+    return allowed.some(({ host }) => host === name);
   }
 
   /** The name for a reverse lookup of a virtual address or a container's address. */

@@ -41,6 +41,8 @@ export const UPLINK = {
 } as const;
 
 export const TUNNEL_DEVICE = "vx0";
+/** The group of the devices of containers that have no way out of the cluster (ip-link(8)). */
+export const INTERNAL_GROUP = 1;
 const ID_CHARS = 12;
 export const NAMESPACE_PREFIX = "swarmd-";
 

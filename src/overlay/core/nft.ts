@@ -7,7 +7,7 @@ import {
   parseCidr,
   parseIp,
 } from "../../model/text/ip.ts";
-import { hostGateway, hostMac, hostMark, NO_HOST, UPLINK } from "./names.ts";
+import { hostGateway, hostMac, hostMark, INTERNAL_GROUP, NO_HOST, UPLINK } from "./names.ts";
 import type { Detour } from "./sides.ts";
 
 /**
@@ -17,7 +17,7 @@ import type { Detour } from "./sides.ts";
  * the chain for its number of backends, such as `n3`. That chain picks a random *slot* from 0 to 2, and
  * the map `be` leads from address and slot to a backend. The other sets and maps are:
  * - `self`: local addresses, to recognise a task that is balanced to itself.
- * - `internal`: local tasks that may answer connections, but open none.
+ * - `allowed`: the only connections that local internal tasks may open (seal.ts).
  * - `target`: the container's port for each published port.
  * - `hosts`, `zones`: the mark and the conntrack zone for each host's MAC address.
  * - `waiting`, `members`: connections that are held back while a task is replaced (client-waits.ts).
@@ -182,19 +182,27 @@ export function returnTable(hosts: readonly number[], family: IpFamily): string 
  * hosts.
  *
  * The chain `iso` isolates the tasks. New connections may go from the uplink or the tunnel to a task, and
- * from a task to the uplink, but never from one task to another. Tasks in `internal` only answer.
+ * from a task to the uplink, but never from one task to another. Internal tasks only answer, except for the
+ * connections in `allowed`. They are recognised by their devices, because a task can forge its address.
+ * The chain `forged` drops such packets first, or the namespace would send its errors to that address.
  */
 export function ingressTable(family: IpFamily): string {
   const { ip, addr, innerAddr } = WORDS[family];
   const { innerDevice } = UPLINK;
+  const fromInternal = `iifgroup ${INTERNAL_GROUP}`;
   return replaceTable(family, INGRESS_TABLE, [
     HOSTS_MAP,
     "map zones { typeof ether saddr : ct zone; }",
     `map be { type inet_proto . inet_service . mark : ${addr}; }`,
     "map target { type inet_proto . inet_service : inet_service; }",
     "map svc { type inet_proto . inet_service : verdict; }",
-    `set internal { type ${addr}; }`,
+    `set allowed { type ${addr} . ${addr} . inet_service; }`,
     ...holdChain(WORDS[family]),
+    "chain forged {",
+    // Before fragments are reassembled, which can also cause an error message.
+    "  type filter hook prerouting priority -450;",
+    `  ${fromInternal} fib saddr . iif oif missing drop`,
+    "}",
     "chain separate {",
     "  type filter hook prerouting priority raw;",
     `  iifname "vx0" ct original zone set ether saddr map @zones`,
@@ -213,8 +221,9 @@ export function ingressTable(family: IpFamily): string {
     "  type filter hook forward priority filter;",
     `  iifname != { "${innerDevice}", "vx0" } oifname != "${innerDevice}" ` +
       "ct direction original drop",
-    `  ${ip} saddr @internal ct state invalid drop`,
-    `  ${ip} saddr @internal ct direction original reject`,
+    `  ${fromInternal} ct state invalid,untracked drop`,
+    `  ${fromInternal} ${ip} saddr . ${ip} daddr . tcp dport @allowed accept`,
+    `  ${fromInternal} ct direction original reject`,
     ...GONE.map(end => `  iifname "${innerDevice}" oifname "${innerDevice}" ${end}`),
     `  iifname "vx0" oifname "${innerDevice}" ct direction original drop`,
     "}",

@@ -11,6 +11,7 @@ import { familyOf, type IpFamily } from "../../model/text/ip.ts";
 import { planWaits, type Waits } from "./client-waits.ts";
 import { tunnelPort } from "./names.ts";
 import type { HostRules } from "./nft.ts";
+import { planAllowed, type ResolvedNames } from "./seal.ts";
 import { type Detour, planDetours } from "./sides.ts";
 import type { NetworkTable, OverlayTable } from "./table.ts";
 
@@ -61,8 +62,8 @@ export interface NetworkPlan {
   readonly routes: ReadonlyMap<string, number>;
   /** Connected endpoints on this host. */
   readonly locals: ReadonlySet<string>;
-  /** Endpoints on this host that may only answer; on the ingress network only. */
-  readonly internal: ReadonlySet<string>;
+  /** The connections that internal tasks on this host may open; on the ingress network only. */
+  readonly allowed: ReadonlySet<string>;
   /** Backends of each virtual address, sorted. They have the same family. */
   readonly vips: ReadonlyMap<string, readonly string[]>;
   /** Backends of published ports such as "tcp . 8080"; on the ingress network only. */
@@ -77,6 +78,7 @@ export interface PlanFacts {
   readonly joined: ReadonlyMap<string, ReadonlySet<string>>;
   /** Networks that containers on this host use or will use soon. */
   readonly used: ReadonlySet<string>;
+  readonly resolved: ResolvedNames;
   /** The host's kernel has IPv6. */
   readonly ipv6: boolean;
   /** This host can publish ports, so it can have the ingress network. */
@@ -148,7 +150,7 @@ export function planNetwork(
     peers: new Map(usable.map(host => [host.index, tunnelAddrOf(rows.network, host, facts)])),
     routes: routesOf(endpoints, indexes, locals),
     locals,
-    internal: internalAddresses(rows, facts.nodeId),
+    allowed: planAllowed(rows, facts.nodeId, facts.resolved),
     vips: vipsOf(rows, preferred, usedFamilies),
     ports: portsOf(rows, preferred),
     waits: planWaits(rows, facts.nodeId),
@@ -187,15 +189,6 @@ function withoutSickHosts(
   const healthy = endpoints.filter(({ nodeId, serving }) => serving && !sick.has(nodeId));
   const served = new Set(healthy.map(({ serviceId }) => serviceId));
   return endpoints.filter(({ nodeId, serviceId }) => !(sick.has(nodeId) && served.has(serviceId)));
-}
-
-function internalAddresses(
-  { network, endpoints }: NetworkTable,
-  here: string,
-): ReadonlySet<string> {
-  if (!network.ingress) return NONE;
-  const own = endpoints.values().filter(({ nodeId, isInternal }) => isInternal && nodeId === here);
-  return new Set(own.flatMap(addressesOf));
 }
 
 function hasPublishedPorts({ services }: NetworkTable): boolean {

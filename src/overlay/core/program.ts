@@ -52,8 +52,8 @@ export interface Rules {
   readonly hosts: ReadonlySet<number>;
   /** Addresses of local containers; not on the ingress network. */
   readonly self: ReadonlySet<string>;
-  /** Addresses of local containers that have no way out; on the ingress network only. */
-  readonly internal: ReadonlySet<string>;
+  /** The connections that local internal tasks may open; on the ingress network only. */
+  readonly allowed: ReadonlySet<string>;
   /** The tasks' port of each published port such as "tcp . 8080". */
   readonly targets: ReadonlyMap<string, number>;
   /** Backends by slot, for each virtual address or published port such as "tcp . 8080". */
@@ -66,7 +66,7 @@ export interface Rules {
 const NONE: Rules = {
   hosts: new Set(),
   self: new Set(),
-  internal: new Set(),
+  allowed: new Set(),
   targets: new Map(),
   slots: new Map(),
   chains: new Set(),
@@ -268,9 +268,9 @@ function diffRules(now: Rules, plan: NetworkPlan, family: IpFamily): RulesStep {
   const self = new Set([...plan.locals].filter(isOwn));
   for (const addr of now.self) if (!self.has(addr)) changes.delete("self", `${addr} . ${addr}`);
   for (const addr of self) if (!now.self.has(addr)) changes.add("self", `${addr} . ${addr}`);
-  const internal = new Set([...plan.internal].filter(addr => familyOf(addr) === family));
-  for (const addr of now.internal) if (!internal.has(addr)) changes.delete("internal", addr);
-  for (const addr of internal) if (!now.internal.has(addr)) changes.add("internal", addr);
+  const allowed = new Set([...plan.allowed].filter(way => familyOf(way) === family));
+  for (const way of now.allowed.difference(allowed)) changes.delete("allowed", way);
+  for (const way of allowed.difference(now.allowed)) changes.add("allowed", way);
   const chains = new Set(now.chains);
   const slots = new Map<string, readonly string[]>();
   const wanted = wantedSlots(plan, family);
@@ -291,7 +291,7 @@ function diffRules(now: Rules, plan: NetworkPlan, family: IpFamily): RulesStep {
     if (!wanted.has(key)) changeSlots(changes, key, before, [], chains);
   }
   const detours = plan.detours.filter(({ vip }) => familyOf(vip) === family);
-  const rules = { hosts, self, internal, targets, slots, chains, detours };
+  const rules = { hosts, self, allowed, targets, slots, chains, detours };
   return {
     nft: changes.script() + (deepEqual(now.detours, detours) ? "" : detourScript(detours, family)),
     rules,

@@ -17,6 +17,7 @@ import {
 import {
   hostMac,
   hostPrefix,
+  INTERNAL_GROUP,
   namespaceOf,
   TUNNEL_DEVICE,
   tunnelSource,
@@ -122,6 +123,7 @@ export interface LocalEnd {
   readonly addr: string;
   readonly addr6?: string;
   readonly mac: string;
+  readonly isInternal?: true;
 }
 
 /** The options of `ip` that select a family, for commands that contain no address. */
@@ -376,8 +378,9 @@ export class Namespaces {
     // The Engine must be able to set the IPv6 address, even if the tunnel is too small for IPv6.
     const mtu = Math.max(plan.tunnel.mtu, end.addr6 === undefined ? 0 : MTU_MIN.ipv6);
     const outside = `name ${device}c mtu ${mtu} netns ${homeNamespace()}`;
+    const group = end.isInternal ? ` group ${INTERNAL_GROUP}` : "";
     const lines = [
-      `link add ${device} mtu ${mtu} type veth peer ${outside}`,
+      `link add ${device}${group} mtu ${mtu} type veth peer ${outside}`,
       // By default, proxy ARP answers after a random time of up to 0.8 s.
       `ntable change name arp_cache dev ${device} proxy_delay 0`,
       `link set ${device} up`,

@@ -235,8 +235,6 @@ export class NetworkPrograms {
       await this.#makeTunnel(plan);
       programmed = { ...nothingYet(plan.tunnel), vips: programmed.vips, rules: programmed.rules };
     }
-    // The containers of a namespace that was found or created may have lost their devices.
-    if (isFromScratch) await this.#deps.repairs.reconnectContainers(plan);
     const {
       batch: routing,
       next,
@@ -251,6 +249,9 @@ export class NetworkPrograms {
       await this.#deps.namespaces.apply(networkId, batch);
       this.#deps.counters.changes += 1;
     }
+    // The containers of a namespace that was found or created may have lost their devices. They get new ones
+    // only now, because without the rules an internal task would have a way out.
+    if (isFromScratch) await this.#deps.repairs.reconnectContainers(plan);
     const base = known?.base ?? (await this.#baseOf(plan, next));
     this.#programs.set(networkId, { plan, programmed: next, base });
     this.#contentUnknown.delete(networkId);

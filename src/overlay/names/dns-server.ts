@@ -32,6 +32,9 @@ export interface DnsSockets {
   readonly tcp: TcpServer;
 }
 
+/** Passes a query on to the DNS servers outside. Null if none answers. */
+export type AskOutside = () => Promise<Uint8Array | null>;
+
 /** The container that asks. */
 export interface Asker {
   /** The answer from its networks; null if the name does not belong to the cluster. */
@@ -43,6 +46,8 @@ export interface Asker {
   readonly sandbox: string | null;
   /** DNS servers for other names; empty if the container has internal networks only. */
   readonly nameservers: readonly string[];
+  /** Set for a task of a fork. It decides whether those servers are asked, and returns their answer. */
+  readonly seal?: (query: Query, ask: AskOutside) => Promise<Uint8Array | null>;
 }
 
 export interface DnsServerDeps {
@@ -137,7 +142,8 @@ export class DnsServer {
         return encodeFailure(query, RCODE.refused);
       }
     }
-    const forwarded = await upstream.ask(message, transport, asker.nameservers);
+    const ask: AskOutside = () => upstream.ask(message, transport, asker.nameservers);
+    const forwarded = await (asker.seal === undefined ? ask() : asker.seal(query, ask));
     return forwarded ?? encodeFailure(query, RCODE.servFail);
   }
 

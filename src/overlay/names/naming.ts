@@ -2,12 +2,14 @@ import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Rng } from "../../base/rng.ts";
 import { bindUdp, listenTcp } from "../../system/sockets/network-namespace.ts";
+import { addressesIn, type Query } from "../core/dns-message.ts";
 import { namespaceOf } from "../core/names.ts";
 import { NetworkNames, resolve } from "../core/names-index.ts";
+import { RefusedNames } from "../core/refused-names.ts";
 import type { NetworkTable, OverlayTable } from "../core/table.ts";
 import { NETNS_DIR } from "../kernel/host-facts.ts";
 import type { LocalState } from "../local-state.ts";
-import { type Asker, DnsServer, type DnsSockets } from "./dns-server.ts";
+import { type Asker, type AskOutside, DnsServer, type DnsSockets } from "./dns-server.ts";
 import { HOST_SERVERS, Upstream } from "./dns-upstream.ts";
 import { EngineNames } from "./engine-names.ts";
 import { HostResolver } from "./host-resolver.ts";
@@ -18,6 +20,8 @@ export interface NamingDeps {
   readonly nodeId: string;
   readonly table: OverlayTable;
   readonly state: LocalState;
+  /** Lets forks connect to these addresses of an allowed name. The stand-in cannot, and has none. */
+  readonly openWay?: (name: string, addrs: readonly string[]) => Promise<void>;
   readonly rng: Rng;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -28,6 +32,7 @@ export interface NamingDeps {
  * networks.
  */
 export class Naming {
+  readonly refused = new RefusedNames();
   readonly #deps: NamingDeps;
   readonly #upstream: Upstream;
   readonly #engine: EngineNames;
@@ -85,8 +90,8 @@ export class Naming {
     const side = this.#namesOf(networkId)?.sideAt(addr);
     // The ingress network is not internal, but an internal task is there only for its sites.
     const hasExternalNetwork =
-      this.#namesOf(networkId)?.isInternalAt(addr) !== true &&
-      ids.some(id => table.network(id)?.network.internal === false);
+      own?.isInternal !== true && ids.some(id => table.network(id)?.network.internal === false);
+    const isSealed = table.network(networkId)?.network.fork !== undefined;
     const key = addressKey(networkId, addr);
     const servers = state.nameservers.get(key) ?? [HOST_SERVERS];
     // Only standalone containers lease their addresses. They ask the Engine's resolver before swarmd, so they
@@ -95,8 +100,25 @@ export class Naming {
     return {
       answer: query => resolve(networks, query, stack, side),
       sandbox: isStandalone ? null : own?.sandbox || null,
-      nameservers: hasExternalNetwork ? servers : [],
+      nameservers: hasExternalNetwork || isSealed ? servers : [],
+      ...(isSealed && { seal: (query, ask) => this.#askIfAllowed(networkId, addr, query, ask) }),
     };
+  }
+
+  /** The task of a fork gets the answer only when it can connect to the addresses in it. */
+  async #askIfAllowed(
+    networkId: string,
+    addr: string,
+    { name }: Query,
+    ask: AskOutside,
+  ): Promise<Uint8Array | null> {
+    if (this.#namesOf(networkId)?.isAllowedAt(addr, name) !== true) {
+      this.refused.add(networkId, name);
+      return null;
+    }
+    const answer = await ask();
+    if (answer !== null) await this.#deps.openWay?.(name, addressesIn(answer));
+    return answer;
   }
 
   #namesOf(networkId: string): NetworkNames | null {

@@ -45,6 +45,8 @@ export interface DriverPorts {
   readonly belongsToTask: (networkId: string, addr: string) => boolean;
   /** The MAC address that managers gave to the task; null for none. */
   readonly macOf: (networkId: string, addr: string) => string | null;
+  /** Whether the task with this address must have no way out. */
+  readonly isInternal: (networkId: string, addr: string) => boolean;
   /** Leases an address (CIDR) for a container that has none. */
   readonly lease: (networkId: string, asked: AskedAddress) => Promise<string>;
   readonly release: (networkId: string, addr: string) => Promise<void>;
@@ -106,7 +108,8 @@ async function deleteNetwork({ state, sync }: DriverPorts, request: Request): Pr
   return {};
 }
 
-async function createEndpoint({ state, macOf }: DriverPorts, request: Request): Promise<object> {
+async function createEndpoint(ports: DriverPorts, request: Request): Promise<object> {
+  const { state, macOf } = ports;
   const id = text(request, "EndpointID");
   const network = state.networks.get(text(request, "NetworkID"));
   if (network === undefined) throw unknownNetwork(request);
@@ -118,7 +121,9 @@ async function createEndpoint({ state, macOf }: DriverPorts, request: Request): 
   const device = endpointDevice(id);
   const addr6 = text(given, "AddressIPv6").split("/")[0] ?? "";
   const own6 = addr6 === "" ? {} : { addr6 };
-  state.endpoints.set(id, { id, networkId, addr, ...own6, mac, device, sandbox: "" });
+  const isInternal = ports.isInternal(networkId, addr);
+  const flags = isInternal && { isInternal };
+  state.endpoints.set(id, { id, networkId, addr, ...own6, mac, device, sandbox: "", ...flags });
   await state.save();
   return { Interface: text(given, "MacAddress") === "" ? { MacAddress: mac } : {} };
 }

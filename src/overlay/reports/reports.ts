@@ -9,6 +9,7 @@ import {
 import { type AuditFindings, HOST_SCOPE } from "../audit-findings.ts";
 import { type NetworkPlan, type PlanFacts, planNetwork } from "../core/plan.ts";
 import type { Programmed } from "../core/program.ts";
+import type { RefusedNames } from "../core/refused-names.ts";
 import type { OverlayTable } from "../core/table.ts";
 import type { DataPathAnswers } from "../data-path.ts";
 import type { LocalHost } from "../kernel/host-facts.ts";
@@ -23,6 +24,7 @@ export interface ReportsDeps {
   readonly mesh: Mesh;
   readonly prober: Prober;
   readonly audits: AuditFindings;
+  readonly refused: Pick<RefusedNames, "of">;
   readonly facts: () => PlanFacts;
   readonly local: Readonly<LocalHost>;
   readonly host: Pick<HostRulesKeeper, "problem">;
@@ -38,6 +40,7 @@ export class Reports {
 
   readonly answers: DataPathAnswers = {
     network: ({ networkId }) => this.#withNetworks(() => this.#network(networkId)),
+    "refused-lookups": async ({ networkIds }) => ({ names: this.#deps.refused.of(networkIds) }),
     "probe-open": ({ plan }) => this.#withNetworks(() => this.#deps.prober.open(plan)),
     "probe-run": (_, signal) => this.#withNetworks(() => this.#deps.prober.run(signal)),
     "probe-close": () => this.#withNetworks(() => this.#deps.prober.close()),

@@ -11,6 +11,7 @@ import type {
 } from "../../model/api/service-spec.ts";
 import { containerHostname } from "../../model/service/container-hostname.ts";
 import { nameOnNode } from "../../model/service/options/cluster-image.ts";
+import { FORK_LABEL } from "../../model/service/options/fork.ts";
 import {
   addressesAt,
   hostIpOf,
@@ -94,6 +95,9 @@ export interface ContainerNetworks {
   readonly isInternal?: boolean;
   readonly hostHasIpv6?: boolean;
 }
+
+/** The kernel kills the tasks of forks first, and gives them an eighth of the usual share of a busy CPU. */
+const FORK_PRIORITY = { OomScoreAdj: 1_000, CpuShares: 128 };
 
 /** The networks that are built into every Engine. */
 const PREDEFINED_NETWORKS: ReadonlySet<string> = new Set(["bridge", "host", "none"]);
@@ -232,9 +236,9 @@ function hostConfig(
 ): Readonly<Record<string, unknown>> {
   const { spec, task } = work.assigned;
   const service = readService(spec);
-  const { container, hostOptions: options } = service;
+  const { container, hostOptions: options, forkOf } = service;
   const security = [...securityOptions(container.Privileges ?? {}), ...(options.SecurityOpt ?? [])];
-  const asked = service.mounts.map(mount => mountConfig(mount, context));
+  const asked = service.mounts.map(mount => withForkLabel(mountConfig(mount, context), forkOf));
   checkMounts(asked);
   const mounts = [
     ...asked,
@@ -255,7 +259,15 @@ function hostConfig(
     ...logConfig(service.logDriver),
     ...withGpus(options, assignedGpus(task.assignedGeneric)),
     ...(security.length > 0 && { SecurityOpt: security }),
+    ...(forkOf !== null && FORK_PRIORITY),
   };
+}
+
+/** The Engine gives these labels to a volume if it creates it. */
+function withForkLabel(mount: Mount, forkOf: string | null): Mount {
+  if (forkOf === null || mount.Type !== "volume") return mount;
+  const Labels = { ...mount.VolumeOptions?.Labels, [FORK_LABEL]: forkOf };
+  return { ...mount, VolumeOptions: { ...mount.VolumeOptions, Labels } };
 }
 
 /** Options without a driver apply to the Engine's default driver, as with `docker run`. */
@@ -377,7 +389,7 @@ function mainContainerOf({ mainContainerId }: TaskWork): string {
 /**
  * The container's `NetworkMode`. A sidecar (`mainTaskId`), or a one-off job that joins a task, uses the
  * network namespace of that task's container. Any other task uses its first overlay network, or else a
- * predefined network that its spec names.
+ * predefined network that its spec names. The Engine's own networks lead outside, so a fork gets none.
  */
 function networkMode(
   work: TaskWork,
@@ -388,7 +400,8 @@ function networkMode(
     return { NetworkMode: `container:${mainContainerOf(work)}` };
   const first = endpoints[0];
   if (first !== undefined) return { NetworkMode: first.networkId };
-  const { networks } = readService(work.assigned.spec);
+  const { networks, forkOf } = readService(work.assigned.spec);
+  if (forkOf !== null) return { NetworkMode: "none" };
   const own = networks.find(({ Target }) => PREDEFINED_NETWORKS.has(Target));
   return own === undefined ? {} : { NetworkMode: own.Target };
 }

@@ -42,6 +42,7 @@ const FACTS: PlanFacts = {
   used: new Set(),
   ipv6: true,
   publishes: true,
+  resolved: new Map(),
   underlay: { mtu: 1_500, hasAddr: true },
   mesh: null,
 };
@@ -359,28 +360,34 @@ t.test("the ingress network is here only for published ports or containers", asy
   );
 });
 
-t.test("internal tasks of this host may only answer on the ingress network", async t => {
+t.test("local tasks of a fork may open only the allowed connections", async t => {
   const table = new OverlayTable();
   const here = { nodeId: FACTS.nodeId };
+  const allowed = [
+    { host: "192.0.2.7", port: 25 },
+    { host: "api.test", port: 443 },
+    { host: "unasked.test", port: 443 },
+  ];
   table.apply(
     [
       host(FACTS.nodeId, 1, "10.77.0.1"),
       network("in", true, [SUBNET, SUBNET6]),
-      endpoint("in", "shut", { ...here, addr: "10.0.1.3", addr6: "fd00:1::3", isInternal: true }),
-      endpoint("in", "usual", { ...here, addr: "10.0.1.4" }),
-      endpoint("in", "remote", { addr: "10.0.1.5", isInternal: true }),
+      endpoint("in", "fork", { ...here, addr: "10.0.1.3", addr6: "fd00:1::3", allowed }),
+      endpoint("in", "other", { ...here, addr: "10.0.1.4", isInternal: true }),
+      endpoint("in", "remote", { addr: "10.0.1.5", allowed }),
     ],
     true,
   );
-  const plan = planNetwork(table, "in", { ...FACTS, used: new Set(["in"]) });
+  const resolved = new Map([["api.test", ["192.0.2.8", "2001:db8::8"]]]);
+  const plan = planNetwork(table, "in", { ...FACTS, used: new Set(["in"]), resolved });
   if (plan === null) throw new Error("the network has no plan");
   const { batch, next } = diffNetwork(nothingYet(plan.tunnel), plan, true);
-  t.strictSame(batch.nft.match(/^add element .* internal .*/gm), [
-    "add element ip swin internal { 10.0.1.3 }",
-    "add element ip6 swin internal { fd00:1::3 }",
+  t.strictSame(batch.nft.match(/^add element .* allowed .*/gm), [
+    "add element ip swin allowed { 10.0.1.3 . 192.0.2.7 . 25, 10.0.1.3 . 192.0.2.8 . 443 }",
+    "add element ip6 swin allowed { fd00:1::3 . 2001:db8::8 . 443 }",
   ]);
-  const later = diffNetwork(next, { ...plan, internal: new Set() }, false).batch.nft;
-  t.match(later, "delete element ip swin internal { 10.0.1.3 }", "the address can be used again");
+  const later = diffNetwork(next, { ...plan, allowed: new Set() }, false).batch.nft;
+  t.match(later, "delete element ip6 swin allowed { fd00:1::3 . 2001:db8::8 . 443 }");
 });
 
 t.test("published ports of all protocols", async t => {

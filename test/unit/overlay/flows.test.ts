@@ -28,7 +28,7 @@ const PLAN: NetworkPlan = {
   peers: new Map(),
   routes: new Map(),
   locals: new Set(),
-  internal: new Set(),
+  allowed: new Set(),
   vips: new Map(),
   ports: new Map(),
   waits: NO_WAITS,

@@ -74,7 +74,7 @@ function vipRules(fields: Partial<Rules> = {}): RulesByFamily {
     ipv4: {
       hosts: new Set(),
       self: new Set(["10.0.1.3"]),
-      internal: new Set(),
+      allowed: new Set(),
       targets: new Map(),
       slots: new Map([[VIP, ["10.0.1.4", "10.0.1.3"]]]),
       chains: new Set([1, 2]),
@@ -106,7 +106,10 @@ t.test("damage is named, also in the first audit", async t => {
   t.match(judge(text.replace("10.0.1.4,", "10.0.9.9,")), /be lacks 10\.0\.1\.2 \. 0 : 10\.0\.1\.4/);
   t.match(judge(text, vipRules({ self: new Set() })), /self has 10\.0\.1\.3 \. 10\.0\.1\.3/);
   t.match(judge(text.replace("10.0.1.2 : jump n2", "10.0.1.2 : jump n1")), /svc lacks/);
-  t.match(judge(text, vipRules({ internal: new Set(["10.0.1.3"]) })), /internal lacks 10\.0\.1\.3/);
+  t.match(
+    judge(text, vipRules({ allowed: new Set(["10.0.1.3 . 192.0.2.7 . 25"]) })),
+    /allowed lacks 10\.0\.1\.3/,
+  );
   t.match(judge(text.replace("mod 2", "mod 1")), /chain n2 was changed/);
   t.match(judge(text.replace(/chain n2 [^}]*\}/, "")), /chain n2 is gone/);
   t.match(judge(text.replace("ip daddr vmap @svc", "")), /chains were changed/);
@@ -119,7 +122,7 @@ t.test("numbers and addresses may have other formats", async t => {
     ipv6: {
       hosts: new Set([2]),
       self: new Set(),
-      internal: new Set(),
+      allowed: new Set(),
       targets: new Map([["tcp . 8080", 80]]),
       slots: new Map([["tcp . 8080", ["fd00:0:0:1:0:0:0:3"]]]),
       chains: new Set([1]),

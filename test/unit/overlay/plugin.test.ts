@@ -85,6 +85,7 @@ t.test("an Engine that lost its data has each network once", async t => {
     programmed: unused,
     belongsToTask: () => false,
     macOf: () => null,
+    isInternal: () => false,
   });
   const create = async (id: string, network: string): Promise<void> => {
     const Options = { "com.docker.network.generic": { [NETWORK_OPTION]: network } };

@@ -50,7 +50,7 @@ function planOf(networkId: string): NetworkPlan {
     subnets: [],
     families,
     ingress: false,
-    internal: new Set(),
+    allowed: new Set(),
     ...sets,
     ...maps,
   };

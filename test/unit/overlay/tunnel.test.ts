@@ -73,6 +73,7 @@ t.test("a removed network's device does not keep its VXLAN id from the next netw
       used: new Set<string>(),
       ipv6: false,
       publishes: true,
+      resolved: new Map(),
       underlay: { mtu: 1_500, hasAddr: true },
       mesh: null,
     }),
