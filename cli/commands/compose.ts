@@ -4,6 +4,7 @@ import { collect } from "../argv.ts";
 import type { BackupFlags } from "../compose/backup.ts";
 import type { ConfigFlags } from "../compose/config.ts";
 import type { DownFlags } from "../compose/down.ts";
+import type { ForkFlags } from "../compose/fork.ts";
 import { failedUp, noteUp } from "../compose/last-up.ts";
 import type { ProjectFlags } from "../compose/open.ts";
 import type { UndoFlags } from "../compose/restore.ts";
@@ -172,6 +173,21 @@ export function addComposeCommands(program: Command, context: CliContext): void 
     .action(async (flags: UndoFlags) => {
       const { projectName, restore } = await load();
       await restore(context, await projectName(context, project()), flags);
+    });
+  group
+    .command("fork")
+    .description("Make a sealed copy of the project and its data, or refresh that copy")
+    .argument("<name>", "name of the copy, which is a project of its own")
+    .option("--allow <host:port>", "let the fork reach this destination, repeatable", collect, [])
+    .option("--at <time>", "copy the last backup until then, with its release: 14:00, or 2h")
+    .addOption(dryRunFlag())
+    .option("--host <name>", "serve its site at this host name, with a password")
+    .option("--node <node>", "the node for its tasks and data")
+    .addOption(timeoutFlag())
+    .option("-y, --yes", "do not ask")
+    .action(async (name: string, flags: ForkFlags) => {
+      const { fork, projectName } = await load();
+      await fork(context, await projectName(context, project()), name, flags);
     });
   group
     .command("config")

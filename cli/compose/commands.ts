@@ -3,6 +3,7 @@ export { backup } from "./backup.ts";
 export { config } from "./config.ts";
 export { cp, exec, stats, top } from "./containers.ts";
 export { down } from "./down.ts";
+export { fork } from "./fork.ts";
 export { build, pull } from "./images.ts";
 export { kill } from "./kill.ts";
 export { restart, scale, start, stop } from "./lifecycle.ts";

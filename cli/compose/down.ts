@@ -20,6 +20,7 @@ import { mayBeVolumeOfPath } from "./core/names.ts";
 import type { Project } from "./core/project.ts";
 import { fullName } from "./core/project.ts";
 import { servicesOf } from "./core/services.ts";
+import { findFork, removeFork } from "./fork.ts";
 import { openOutline, type ProjectFlags } from "./open.ts";
 import { type PlanFlags, printPlan, requestFor } from "./plans.ts";
 import { readPaths } from "./remember.ts";
@@ -107,6 +108,10 @@ export async function down(
 ): Promise<void> {
   if (services.length > 0) return downNamed(context, flags, services, options);
   const scope = await openScope(context, flags);
+  if (options.volumes && (await findFork(context, scope.stack))) {
+    context.out(`Removing fork ${scope.stack}, with all its data\n`);
+    return options.dryRun ? undefined : removeFork(context, scope.stack, options);
+  }
   const declaring =
     scope.project ?? (options.volumes ? await withAllProfiles(context, flags) : null);
   const deployed = withOrphans(await select(context, scope, []), options);

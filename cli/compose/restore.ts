@@ -41,7 +41,7 @@ export function restore(context: CliContext, name: string, flags: UndoFlags): Pr
   return undo(context, name, { at: wishedTime(context, flags) }, flags);
 }
 
-function wishedTime(context: CliContext, { at }: UndoFlags): number {
+export function wishedTime(context: CliContext, { at }: Pick<UndoFlags, "at">): number {
   if (at === undefined) return 0;
   if (parseTime(at, context.nowMs()).firstMs > context.nowMs() + MS_PER_MINUTE)
     context.warn(`warning: ${at} is in the future, so it stands for the newest data`);

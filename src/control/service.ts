@@ -109,6 +109,12 @@ export class ControlService<Ops extends OperationTable> {
     return source.subscribe(request, from.signal);
   }
 
+  /** The context in which a duty of the leader runs operations, in the name of `by`. */
+  ownContext(by: string, signal: AbortSignal): OperationContext {
+    const ctx = this.#context({ key: null, nodeId: this.#nodeId, signal });
+    return { ...ctx, by, submit: changes => this.#submit(changes, by, signal) };
+  }
+
   status(): RaftView {
     const status = this.#deps.raft.status();
     const managers = this.#members.managers();

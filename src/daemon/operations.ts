@@ -2,6 +2,7 @@ import type { ServiceCheck } from "../control/context.ts";
 import { CORE_OPERATIONS } from "../control/operations.ts";
 import { ALL_BACKUP_OPERATIONS } from "../features/backups/operations.ts";
 import { ALL_EDGE_OPERATIONS } from "../features/edge/operations.ts";
+import { FORK_OPERATIONS } from "../features/forks/operations.ts";
 import { ALL_RELEASE_OPERATIONS } from "../features/releases/operations.ts";
 import { standbyNotes } from "../features/standby/core/plan-notes.ts";
 import { ALL_STATUS_OPERATIONS } from "../features/status/operations.ts";
@@ -16,6 +17,7 @@ export const OPERATIONS = {
   ...ALL_BACKUP_OPERATIONS,
   ...ALL_EDGE_OPERATIONS,
   ...ALL_RELEASE_OPERATIONS,
+  ...FORK_OPERATIONS,
   ...ALL_STATUS_OPERATIONS,
 };
 

@@ -2,6 +2,7 @@ import { CORE_ROUTES } from "../api/routes/table.ts";
 import { BACKUP_ARCHIVE_ROUTES } from "../features/backups/routes/backup-archives.ts";
 import { BUCKET_ROUTES } from "../features/backups/routes/bucket.ts";
 import { EDGE_ROUTES } from "../features/edge/routes.ts";
+import { FORK_ROUTES } from "../features/forks/routes.ts";
 import { STACK_ROUTES } from "../features/releases/routes.ts";
 import { HISTORY_ROUTES } from "../features/status/routes/history.ts";
 import { PROBLEM_ROUTES } from "../features/status/routes/problems.ts";
@@ -20,6 +21,7 @@ export const API_ROUTES = [
   ...BACKUP_ARCHIVE_ROUTES,
   ...EDGE_ROUTES,
   ...STACK_ROUTES,
+  ...FORK_ROUTES,
   ...PROBLEM_ROUTES,
   ...PROJECT_ROUTES,
   ...HISTORY_ROUTES,

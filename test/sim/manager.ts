@@ -127,6 +127,7 @@ export class SimManager {
         ...(deps.parts === null && { carrier: deps.carrier }),
         ...outside,
         engine: NO_ENGINE,
+        context: (by, signal) => this.service.ownContext(by, signal),
         managers: () => this.service.status().managers,
       },
     );

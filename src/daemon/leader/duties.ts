@@ -10,6 +10,7 @@ import { Backups } from "../../features/backups/backups.ts";
 import { type SuccessionDeps, watchSuccession } from "../../features/backups/succession.ts";
 import { CertificateOrders } from "../../features/edge/acme/certificate-orders.ts";
 import { checkReachable } from "../../features/edge/acme/reachability.ts";
+import { type ForkDeps, runForks } from "../../features/forks/duty.ts";
 import { prepareRollbacks } from "../../features/releases/ops/way-back.ts";
 import { watchSites } from "../../features/releases/sites/site-watch.ts";
 import { Standbys } from "../../features/standby/duty.ts";
@@ -54,6 +55,7 @@ export interface LeaderDeps extends Pick<NotifyDeps, "managers" | "call"> {
   readonly carrier?: (sessions: QuestionCarrier) => QuestionCarrier;
   readonly cluster: BackupRunDeps["cluster"];
   readonly catalog: BackupRunDeps["catalog"] & SuccessionDeps["catalog"];
+  readonly context: ForkDeps["context"];
   readonly engine: OldSwarmDeps["engine"];
   /** Whether to probe the links between hosts. The nodes of simulations have no tunnels. */
   readonly probesNetwork?: true;
@@ -181,6 +183,7 @@ export class LeaderDuties {
     group.start("sites", inner => watchSites({ store, clock, logger, carrier: dispatcher }, inner));
     // Fetches the images and creates the networks that automatic rollbacks need.
     group.start("rollbacks", inner => prepareRollbacks(volumes, inner));
+    group.start("forks", inner => runForks({ ...volumes, context: this.#deps.context }, inner));
     const incidents = new IncidentWatch({
       ...this.#deps,
       ...options,

@@ -176,6 +176,7 @@ export class Manager {
         raft,
         cluster,
         catalog,
+        context: (by, signal) => service.ownContext(by, signal),
         probesNetwork: true,
         planners: () => newLeaderPlanners(newDueTimesReader()),
         stalls: new Stalls({ clock, logger, marker: this.#planFile }),
@@ -186,7 +187,7 @@ export class Manager {
     const tokens = tokenSource({ ...deps, external });
     const logs = (): LogSource | null => leadership.dispatcher?.logs ?? null;
     const asker = (): NodeAsker | null => leadership.dispatcher;
-    const service = new ControlService(
+    const service: ControlService<Operations> = new ControlService(
       { nodeId },
       {
         operations: OPERATIONS,

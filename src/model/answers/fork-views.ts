@@ -44,6 +44,8 @@ export interface ForkPlan {
   readonly isRefresh: boolean;
   readonly leftOut: readonly LeftOut[];
   readonly notes: readonly string[];
+  /** Whether its site keeps the password of the earlier copy. */
+  readonly keepsPassword: boolean;
   /** The user and password of its site. Only the answer that has created them has them. */
   readonly login?: string;
 }

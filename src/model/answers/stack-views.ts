@@ -87,6 +87,8 @@ export interface StackStatus {
   readonly removedSpecs: readonly NamedSpec[];
   /** The files of the current release, if it has recorded them. */
   readonly files?: ReleaseFiles | undefined;
+  /** Set for a fork: the name of production. */
+  readonly forkOf?: string | undefined;
 }
 
 export interface StackOutcome {

@@ -1,3 +1,4 @@
+import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { Labels } from "../api/service-spec.ts";
 import type { RowMeta } from "../state/row-meta.ts";
 import { scoped, stackOf, unscoped } from "../state/stack-names.ts";
@@ -38,7 +39,21 @@ export interface Fork extends RowMeta {
   readonly host: string;
   /** When the leader removes a temporary fork, unless its user renews it. 0: never. */
   readonly expiresAtMs: number;
+  /** The id of the request that has made or last refreshed it. */
+  readonly requestId?: string;
+  /** Whether it has the data and the release of a backup, and not the present ones. */
+  readonly isOfBackup?: boolean;
+  /** Set in the state `started` until its first release is recorded. */
+  readonly awaitsRelease?: boolean;
+  /** While it is `clearing`: the place of the earlier copy. */
+  readonly former?: Pick<Fork, "nodeId" | "volumes"> | null;
 }
+
+/** How long a temporary fork lasts after its last renewal. */
+export const FORK_LEASE_MS = 10 * MS_PER_MINUTE;
+
+/** The secret with the login of a fork's site, without the prefix of the fork. */
+export const SITE_USERS = "site-users";
 
 export interface ForkedVolume {
   /** The volume or directory of production. `forkedVolumeName` gives that of the copy. */

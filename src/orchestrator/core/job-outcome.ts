@@ -24,7 +24,9 @@ interface JobSize {
  */
 export function jobSize(service: Service): JobSize {
   const { mode, schedule, concurrent } = readService(service.spec);
-  if (mode !== "replicated") return { firstSlot: 0, concurrent, total: completionsOf(service) };
+  const isSkipped = service.skipsFirstRun === true && service.jobIteration === 0;
+  if (mode !== "replicated")
+    return { firstSlot: 0, concurrent, total: isSkipped ? 0 : completionsOf(service) };
   const replicas = schedule?.replicas ?? 1;
   return { firstSlot: 1, concurrent: replicas, total: replicas };
 }

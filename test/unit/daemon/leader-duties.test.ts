@@ -1,3 +1,4 @@
+import assert from "node:assert";
 import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
@@ -66,6 +67,7 @@ t.test("the duties end if the term was over before all of them had started", asy
     catalog: NO_CATALOG,
     managers: () => [],
     engine: NO_ENGINE,
+    context: () => assert.fail("there are no forks"),
     call: () => Promise.reject(new Error("there are no receivers")),
     clock,
     ids: new RngIdSource(new SeededRng(1)),

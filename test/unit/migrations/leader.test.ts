@@ -1,3 +1,4 @@
+import assert from "node:assert";
 import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { RngIdSource } from "../../../src/base/ids.ts";
@@ -165,6 +166,7 @@ async function lastBeforePlanning(store: MemoryStore): Promise<number | null> {
     catalog: NO_CATALOG,
     managers: () => [],
     engine: NO_ENGINE,
+    context: () => assert.fail("there are no forks"),
     call: () => Promise.reject(new Error("there are no receivers")),
     clock: store.clock,
     ids: new RngIdSource(new SeededRng(1)),

@@ -62,7 +62,7 @@ function withoutRepeat(view: StateView, step: Step, history: DataHistory | undef
 }
 
 /** The spec with no runs or replicas. Null for a global service, which has no count. */
-function withoutWork(spec: NamedSpec): NamedSpec | null {
+export function withoutWork(spec: NamedSpec): NamedSpec | null {
   const { isGlobal, isJob } = readService(spec);
   if (isGlobal) return null;
   return isJob ? { ...spec, Mode: NO_RUNS } : withReplicas(spec, 0);

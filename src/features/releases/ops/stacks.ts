@@ -56,7 +56,7 @@ interface Named {
   readonly name: string;
 }
 
-function ofStack(_asked: Asked, { name }: Named): readonly Subject[] {
+export function ofStack(_asked: Asked, { name }: Named): readonly Subject[] {
   return [{ noun: "stack", ref: null, name }];
 }
 
@@ -162,6 +162,7 @@ function statusOf(
     }),
     runningJobs: runningJobs(view, args.name),
     files: currentOf(releasesOf(view, args.name))?.files,
+    forkOf: view.table("forks").get(args.name)?.of,
     outdatedTasks: args.withSpecs
       ? services.flatMap(service => outdatedTasksOf(view, service))
       : [],
@@ -179,6 +180,7 @@ function shownStatus(asked: Asked, status: StackStatus): StackStatus {
   return {
     outdatedTasks,
     files: status.files,
+    forkOf: status.forkOf,
     release: release && shownRelease(asked, release),
     services: services
       .filter(({ name }) => sees(asked, name))

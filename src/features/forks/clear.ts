@@ -1,0 +1,65 @@
+import { MS_PER_S } from "../../base/units.ts";
+import { type OperationContext, submitInParts } from "../../control/context.ts";
+import { nodeHostname } from "../../control/core/lookup.ts";
+import { NETWORK_OPERATIONS } from "../../control/ops/networks/networks.ts";
+import { removalOf } from "../../control/ops/services/services.ts";
+import { type Fork, SITE_USERS } from "../../model/forks/fork.ts";
+import type { Change } from "../../model/state/change.ts";
+import { releasesOf } from "../../model/state/releases.ts";
+import type { Service } from "../../model/state/rows.ts";
+import { scoped, stackOf } from "../../model/state/stack-names.ts";
+import type { StateView } from "../../model/state/view.ts";
+import { networksOf } from "../releases/core/down.ts";
+import { forget } from "../releases/core/release-planner.ts";
+import { giveGrace } from "../releases/ops/grace.ts";
+
+/** Removes what a fork has in the state, before its data is replaced or removed. */
+
+const STOP_WAIT_MS = 10 * MS_PER_S;
+
+/** Also the one-off jobs, and the removed services whose tasks have not ended. */
+function servicesOf(view: StateView, name: string): readonly Service[] {
+  return view
+    .table("services")
+    .unordered()
+    .filter(({ spec }) => stackOf(spec.Labels) === name);
+}
+
+/**
+ * Removes the fork's services, releases, secrets, configs and networks. Returns what the removal of its
+ * data still has to wait for, or null.
+ */
+export async function clearObjects(ctx: OperationContext, fork: Fork): Promise<string | null> {
+  const { view } = ctx;
+  const { id: name } = fork;
+  await ctx.exclusive([`stack/${name}`], async () => {
+    const services = servicesOf(view, name).filter(({ pendingDelete }) => !pendingDelete);
+    // Nothing is gained by an orderly stop, because the data is discarded.
+    await giveGrace(ctx, { name, services: services.map(({ spec }) => spec.Name), seconds: 0 });
+    await submitInParts(ctx, [
+      ...services.map(service => removalOf(view, service)),
+      ...forget(releasesOf(view, name)),
+      ...objectRemovals(view, fork),
+    ]);
+    for (const { id: ref } of networksOf(view, name))
+      await NETWORK_OPERATIONS["network.remove"].run(ctx, { ref });
+  });
+  const nodeId = fork.former?.nodeId ?? fork.nodeId;
+  const node = nodeHostname(view, nodeId);
+  if (view.table("nodes").get(nodeId)?.status.state === "down")
+    return `${node} has its data, and is down. If it is permanently lost: swarmd node rm --force ${node}`;
+  const hasStopped = (): boolean => servicesOf(view, name).length === 0;
+  await ctx.waitFor(["services"], hasStopped, STOP_WAIT_MS);
+  return hasStopped() ? null : `its tasks on ${node} have not stopped`;
+}
+
+function objectRemovals(view: StateView, { id: name, state, host }: Fork): readonly Change[] {
+  const kept = state === "clearing" && host !== "" ? scoped(name, SITE_USERS) : null;
+  return (["secrets", "configs"] as const).flatMap(table =>
+    view
+      .table(table)
+      .unordered()
+      .filter(({ spec }) => stackOf(spec.Labels) === name && spec.Name !== kept)
+      .map(({ id }): Change => ({ op: "delete", table, id })),
+  );
+}

@@ -1,0 +1,35 @@
+import { nodeHostname } from "../../../control/core/lookup.ts";
+import type { ForkView } from "../../../model/answers/fork-views.ts";
+import type { Fork } from "../../../model/forks/fork.ts";
+import type { StateView } from "../../../model/state/view.ts";
+
+export function forkView(view: StateView, fork: Omit<Fork, "version" | "updatedAtMs">): ForkView {
+  const {
+    id: name,
+    of,
+    purpose,
+    by,
+    message,
+    release,
+    dataAtMs,
+    allowed,
+    host,
+    createdAtMs,
+  } = fork;
+  return {
+    name,
+    of,
+    purpose,
+    by,
+    // Clients follow the release of a fork that has started, so it must exist by then.
+    state: fork.state === "started" && fork.awaitsRelease ? "copying" : fork.state,
+    message,
+    release,
+    dataAtMs,
+    allowed,
+    host,
+    createdAtMs,
+    node: nodeHostname(view, fork.nodeId),
+    bytes: fork.volumes.reduce((sum, { bytes }) => sum + bytes, 0),
+  };
+}
