@@ -9,6 +9,7 @@ import { timeoutFlag } from "../follow.ts";
 import { SERVICE_COLUMNS } from "../format/columns.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { addRollbackFlags } from "../releases/flags.ts";
+import { forkColumns, listForks } from "../releases/forks.ts";
 import { printHistory, type RollbackFlags, rollBack } from "../releases/releases.ts";
 import { ofStack, removeAll, untilGone } from "../stack/removal.ts";
 import { printTasks } from "../tasks.ts";
@@ -37,10 +38,13 @@ async function list(context: CliContext, flags: FilterFlags): Promise<void> {
   const filters = filtersQuery([`label=${STACK_LABEL}`]);
   const services = await context.client().get<ApiService[]>("/services", { filters });
   const stacks = Map.groupBy(services, ({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "");
+  const forks = await listForks(context);
+  for (const { name } of forks) stacks.getOrInsert(name, []);
   const rows = [...stacks].map(([name, { length }]) => ({ name, services: length }));
   rows.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   const shown = selectRows(rows, flags.filter, { name: stack => stack.name });
-  printList(context, shown, STACK_COLUMNS, flags, stack => stack.name);
+  const columns = [...STACK_COLUMNS, ...forkColumns(forks, context.nowMs())];
+  printList(context, shown, columns, flags, stack => stack.name);
 }
 
 async function services(context: CliContext, stack: string, flags: FilterFlags): Promise<void> {

@@ -9,6 +9,7 @@ import { claimedVolumes } from "../../src/model/volumes/owners.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { type Column, fieldsOf, type ListFlags, printList } from "../format/list.ts";
+import { forkColumns, listForks } from "../releases/forks.ts";
 import type { ApiService } from "../types.ts";
 import { tasksWithWarnings } from "./hosts.ts";
 import type { ProjectFlags } from "./open.ts";
@@ -76,7 +77,10 @@ export async function ls(context: CliContext, flags: LsFlags): Promise<void> {
   const services = all.filter(
     ({ Spec }) => readService(Spec).isCompose && readService(Spec).oneOff === null,
   );
-  const projects = [...Map.groupBy(services, ({ Spec }) => stackOf(Spec.Labels))]
+  const forks = await listForks(context);
+  const byProject = Map.groupBy(services, ({ Spec }) => stackOf(Spec.Labels));
+  for (const { name } of forks) byProject.getOrInsert(name, []);
+  const projects = [...byProject]
     .filter(([name]) => patterns.length === 0 || patterns.some(pattern => pattern.test(name)))
     .sort(([a], [b]) => a.localeCompare(b));
   const rows: ProjectRow[] = [];
@@ -84,12 +88,15 @@ export async function ls(context: CliContext, flags: LsFlags): Promise<void> {
     const counts = own.map(({ ServiceStatus }) => ServiceStatus?.RunningTasks ?? 0);
     const running = counts.reduce((sum, count) => sum + count, 0);
     const exited = flags.all === true ? counts.filter(count => count === 0).length : 0;
-    if (running + exited > 0) rows.push({ name, running, exited });
+    // A fork is listed even without containers, because its data takes room.
+    if (running + exited > 0 || forks.some(fork => fork.name === name))
+      rows.push({ name, running, exited });
     // Unlike on one machine, a project can be missing here because its host is down.
     else if (own.some(({ Spec }) => runsContinuously(Spec) && !showsStop(Spec)))
       context.warn(`warning: no container of ${name} runs: ${composeCommand(name, "ps")}`);
   }
-  printArray(context, rows, PROJECT_COLUMNS, flags, row => row.name);
+  const columns = [...PROJECT_COLUMNS, ...forkColumns(forks, context.nowMs())];
+  printArray(context, rows, columns, flags, row => row.name);
 }
 
 interface ImageRow {

@@ -114,6 +114,7 @@ export const EXAMPLES: Readonly<Record<string, string>> = {
   "compose rollback": "swarmd compose rollback 4",
   "compose backup": "swarmd compose backup --list",
   "compose restore": "swarmd compose restore --at 14:00",
+  "compose fork": "swarmd compose fork shop-test --at 2h",
   "compose version": "swarmd compose version --short",
   "compose config": "swarmd compose -f compose.yaml -f compose.prod.yaml config",
   "stack history": "swarmd stack history shop",

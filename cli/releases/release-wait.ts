@@ -11,6 +11,7 @@ import { serviceReports, siteReports } from "../outcome/reports.ts";
 import { adviceOf, causesOf, findingText, printWarnings, progressLine } from "../outcome/wait.ts";
 import { OutcomeWatch } from "../outcome/watch.ts";
 import { lastLines } from "./failure-log.ts";
+import { tellRefusedLookups } from "./forks.ts";
 import { ReleaseProgress } from "./release-progress.ts";
 import { WaitingLogs } from "./waiting-logs.ts";
 
@@ -51,9 +52,10 @@ export function waitForRelease(
   const watch = new OutcomeWatch(context, operation, { stack });
   const shown = new ReleaseProgress(stack, context.stdoutIsTty);
   const logs = new WaitingLogs(context, stack);
-  let [number, isTold] = [made, false];
+  let [number, isTold, isFork] = [made, false, false];
   return follow(context, { afterwards, timeout, quiet }, async progress => {
-    const { release: found } = await readRelease(context, stack, number);
+    const { release: found, forkOf } = await readRelease(context, stack, number);
+    isFork = forkOf !== undefined;
     // After a rollback, each deployment makes a release. So this rollback has come since.
     if (found?.state === "deploying" || found?.state === "rolled back") number = found.number;
     const release = number === 0 ? undefined : (found ?? undefined);
@@ -88,6 +90,9 @@ export function waitForRelease(
     const others = isRollback ? [] : siteNotes.filter(note => !own.includes(note));
     for (const note of others) context.warn(`warning: ${note}`);
     return [...own, ...others];
+  }).catch(async (error: unknown) => {
+    if (isFork && !context.interrupt.aborted) await tellRefusedLookups(context, stack);
+    throw error;
   });
 }
 

@@ -12,12 +12,12 @@ import { WORDPRESS_PROJECT } from "../support/wordpress-project.ts";
 
 /**
  * A team's WordPress and MariaDB move in from the real docker compose on m1, are deployed from two
- * checkouts and from CI, get the staging copy of docs/deploy/compose.md, and lose their host. The team's
+ * checkouts and from CI, get a fork for staging, and lose their host. The team's
  * machines use the Engine of m2.
  */
 
 const PATIENCE_MS = 600_000;
-const [PRODUCTION, STAGING] = [8080, 8081];
+const [PRODUCTION, STAGING] = ["shop", "shop-staging"];
 const ENV = "DB_PASSWORD=secret\nREPLICAS=2\n";
 const COMMIT = "git add -A; git -c user.name=test -c user.email=test@example.com commit -qm change";
 const dockerCompose = condaProgram("docker-compose");
@@ -57,27 +57,26 @@ t.test("a team's project is safe with the defaults", { skip }, async t => {
     return stdout;
   };
   let entry = m1;
-  const get = async (path: string, port = PRODUCTION): Promise<string> =>
-    (
-      await lab.asClient([
-        "curl",
-        "-sf",
-        "--max-time",
-        "60",
-        `http://${entry.addr}:${port}/${path}`,
-      ])
-    ).stdout;
+  const get = async (path: string, project = PRODUCTION): Promise<string> => {
+    if (project === PRODUCTION) {
+      const url = `http://${entry.addr}:8080/${path}`;
+      return (await lab.asClient(["curl", "-sf", "--max-time", "60", url])).stdout;
+    }
+    // A fork publishes no port.
+    const script = `echo @file_get_contents("http://web:8080/${path}");`;
+    return must(m2, "exec", `${project}_worker.1`, "php", "-r", script);
+  };
   const pictures: string[] = [];
   const upload = async (name: string): Promise<void> => {
     t.equal(await get(`team.php?add=${name}`), "ok", `${name} is uploaded`);
     pictures.push(name);
   };
-  const checkSite = async (when: string, theme: string, port = PRODUCTION): Promise<void> => {
-    const rows = await until("WordPress answers", () => get("team.php", port), PATIENCE_MS);
+  const checkSite = async (when: string, theme: string, project = PRODUCTION): Promise<void> => {
+    const rows = await until("WordPress answers", () => get("team.php", project), PATIENCE_MS);
     const folders = ["uploads", "themes/shop"].map(
       name => `/usr/share/wordpress/wp-content/${name}`,
     );
-    const worker = port === PRODUCTION ? "shop_worker.1" : "shop-staging_worker.1";
+    const worker = `${project}_worker.1`;
     const files = await until("the worker runs", () =>
       must(m2, "exec", worker, "sh", "-c", `for d in ${folders.join(" ")}; do ls -A $d; done`),
     );
@@ -86,9 +85,12 @@ t.test("a team's project is safe with the defaults", { skip }, async t => {
         rows: rows.split(" "),
         files: files.trim().split("\n").sort(),
         uploads: await Promise.all(
-          pictures.map(name => get(`wp-content/uploads/${name}.png`, port)),
+          pictures.map(name => get(`wp-content/uploads/${name}.png`, project)),
         ),
-        theme: [await get("wp-content/themes/shop/style.css", port), await get("robots.txt", port)],
+        theme: [
+          await get("wp-content/themes/shop/style.css", project),
+          await get("robots.txt", project),
+        ],
       },
       {
         rows: pictures,
@@ -169,22 +171,16 @@ ${dockerCompose.path} up -d --no-build`,
   );
   await checkSite("after a deployment from CI", "v4");
 
-  const [, recipe = ""] =
-    /### A staging copy(.*?)\n### /s.exec(await readFile("docs/deploy/compose.md", "utf8")) ?? [];
-  const [variables = "", addKey = "", refresh = ""] =
-    recipe.match(/(?<=```\w+\n).*?(?=```)/gs) ?? [];
-  await write("first", { "staging.env": `${variables}PORT=${STAGING}\nDB_PASSWORD=secret\n` });
+  const refresh = `swarmd compose fork ${STAGING} --node m3 --yes`;
+  await sh("first", refresh);
+  await checkSite("in staging", "v4", STAGING);
   await sh(
     "first",
-    'mkdir ../bucket; swarmd bucket set "$(realpath ../bucket)" --recovery-file ../recovery',
+    `mkdir ../bucket; swarmd bucket set "$(realpath ../bucket)" --recovery-file ../recovery
+swarmd access add staging --role deploy --project ${STAGING} >~/staging.tar
+docker context import staging ~/staging.tar
+${edit("v6")}; swarmd --context staging compose -p ${STAGING} up`,
   );
-  await sh("first", `${addKey}docker context import staging ~/staging.tar`);
-  t.match(
-    await sh("first", `${edit("v5")}\n${refresh}`),
-    /Shared with project shop:\n {2}the variables in mail.env\n/,
-  );
-  await checkSite("in staging", "v5", STAGING);
-  await sh("first", `${edit("v6")}; swarmd --context staging compose --env-file staging.env up`);
   await checkSite("after a deployment with the key of staging", "v6", STAGING);
   const database = volumeOfPath("shop", "./mysql");
   for (const command of ["compose up", "exec shop_db.1 true", `volume export ${database} --at 0s`])
@@ -206,9 +202,9 @@ ${dockerCompose.path} up -d --no-build`,
   await untilCopied();
   await checkSite("with standbys", "v6");
   await upload("later");
-  await sh("first", `${edit("v7")}\n${refresh}`);
+  await sh("first", `${edit("v7")}\n${refresh}\nswarmd compose -p ${STAGING} up`);
   await checkSite("after a refresh", "v7", STAGING);
-  await sh("first", "swarmd compose -p shop-staging down");
+  await sh("first", "swarmd compose -p shop-staging down -v");
 
   await upload("last");
   t.strictSame(

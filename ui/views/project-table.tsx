@@ -1,6 +1,8 @@
 import { listed } from "../../src/base/text.ts";
+import { forkText } from "../../src/model/answers/fork-views.ts";
 import type { ProjectSummary, Protection } from "../../src/model/answers/project-summary.ts";
 import { ago } from "../core/text.ts";
+import { useOwnAnswer } from "../use-answer.ts";
 import { stackLink } from "./service-list.tsx";
 
 interface Props {
@@ -9,6 +11,8 @@ interface Props {
 }
 
 export function ProjectTable({ projects, nowMs }: Props) {
+  const forks = useOwnAnswer("GET /swarmd/v1/forks", {}).last ?? [];
+  const forkTexts = new Map(forks.map(fork => [fork.name, `fork ${forkText(fork, nowMs)}`]));
   if (projects.length === 0) return null;
   return (
     <section aria-label="Projects">
@@ -26,6 +30,7 @@ export function ProjectTable({ projects, nowMs }: Props) {
             <tr key={project.name}>
               <td class="first">
                 <a href={stackLink(project.name)}>{project.name}</a>
+                {forkTexts.has(project.name) && <small> {forkTexts.get(project.name)}</small>}
               </td>
               <LastRelease project={project} nowMs={nowMs} />
               <td data-label="backup">{backupText(project.protection, nowMs)}</td>

@@ -1,3 +1,4 @@
+import { forkText } from "../../src/model/answers/fork-views.ts";
 import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import type { Picture } from "../../src/state/feed/core/picture.ts";
@@ -5,6 +6,7 @@ import { mayWrite } from "../access.ts";
 import { countText, nameInStack } from "../core/cluster.ts";
 import { isDown, type StackView } from "../core/stacks.ts";
 import { portText } from "../core/text.ts";
+import { useOwnAnswer } from "../use-answer.ts";
 import { Backups } from "./backups.tsx";
 import { Commands } from "./parts.tsx";
 import { stackLink } from "./service-list.tsx";
@@ -51,10 +53,12 @@ export function StackPage({ stack, picture, nowMs }: StackProps) {
   const isCompose = summary?.isCompose || services.some(({ service }) => service.isCompose);
   const data = summary?.data ?? [];
   const volumes = useVolumes();
+  const fork = useOwnAnswer("GET /swarmd/v1/forks", {}).last?.find(other => other.name === name);
+  const kind = isCompose ? "compose project" : "stack";
   return (
     <>
       <h1>
-        {name} <small>{isCompose ? "compose project" : "stack"}</small>
+        {name} <small>{fork ? `sealed fork ${forkText(fork, nowMs)}` : kind}</small>
       </h1>
       {mayWrite() && (isCompose ? <ProjectActions stack={stack} /> : <StackActions stack={name} />)}
       <section>
@@ -68,7 +72,7 @@ export function StackPage({ stack, picture, nowMs }: StackProps) {
       {data.length > 0 && (
         <>
           <Volumes volumes={volumes} isShown={volume => data.includes(volume.name)} nowMs={nowMs} />
-          <Backups names={data} stack={name} nowMs={nowMs} />
+          {!fork && <Backups names={data} stack={name} nowMs={nowMs} />}
         </>
       )}
       <Commands lines={[`swarmd stack ps --no-trunc ${name}`, `swarmd stack history ${name}`]} />

@@ -1,5 +1,7 @@
 import { BOOL, INT, STRING, STRINGS, struct, type TypeOf } from "../api/shape.ts";
 import type { Fork } from "../forks/fork.ts";
+import { formatBytes } from "../service/resources.ts";
+import { duration } from "../text/durations.ts";
 
 /** What the API takes and returns for forks (docs/design/forks.md). */
 
@@ -36,6 +38,20 @@ export interface ForkView
   readonly createdAtMs: number;
   /** The size of its data when it was copied. */
   readonly bytes: number;
+}
+
+const STATE_TEXTS: Readonly<Record<Fork["state"], string>> = {
+  clearing: ", being refreshed",
+  copying: ", being copied",
+  started: "",
+  failed: ", failed",
+  removing: ", being removed",
+};
+
+/** Such as `of shop, 2 h old, 1.2GiB`. The age is that of its data. */
+export function forkText({ of, dataAtMs, bytes, state }: ForkView, nowMs: number): string {
+  const age = dataAtMs === 0 ? "" : `, ${duration(nowMs - dataAtMs)} old`;
+  return `of ${of}${age}, ${formatBytes(bytes)}${STATE_TEXTS[state]}`;
 }
 
 export interface ForkPlan {
