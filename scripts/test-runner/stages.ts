@@ -53,6 +53,7 @@ const ENGINE_TESTS = [
   { name: "getting-started", engine: NEWEST_ENGINE },
   { name: "overlay-encrypted", engine: NEWEST_RELEASE },
   { name: "overlay-names", engine: NEWEST_RELEASE },
+  { name: "fork-seal", engine: NEWEST_RELEASE },
   { name: "overlay-publish", engine: NEWEST_RELEASE },
   { name: "engine-features", engine: NEWEST_RELEASE },
   { name: "containers", engine: NEWEST_RELEASE },

@@ -27,7 +27,7 @@ import type { PreparedNetworks } from "../worker/networks.ts";
 import { strandedBefore } from "./core/flows.ts";
 import { gatewayOf } from "./core/names.ts";
 import { ipv6Problem } from "./core/plan.ts";
-import { whyUnsealed } from "./core/seal.ts";
+import { whyBreaksSeal } from "./core/seal.ts";
 import type { OverlayTable } from "./core/table.ts";
 import { ingressReplyRouteOf } from "./ingress-reply-route.ts";
 import type { Flows } from "./kernel/flows.ts";
@@ -413,7 +413,7 @@ export class TaskNetworkAttachments {
 function requireSeal(spec: ServiceSpec, networks: readonly OverlayNetwork[]): void {
   const { forkOf, ports } = readService(spec);
   const task = { isOfFork: forkOf !== null, hasHostPorts: ports.some(isHostPort) };
-  const why = whyUnsealed(task, networks);
+  const why = whyBreaksSeal(task, networks);
   if (why === null) return;
   throw new SwarmError("failed_precondition", `the task would break the seal of a fork: ${why}`);
 }

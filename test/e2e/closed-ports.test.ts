@@ -1,19 +1,12 @@
 import t from "tap";
 import { census, httpGet, labUnavailable, must, startLab, until } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
+import { inBackground, NAME_SERVER } from "../support/mock-servers.ts";
 import { PAGE } from "../support/overlay-rig.ts";
 
 /** Tests with packets that private ports and internal services are closed. */
 
 const SITE = "shop.test";
-/** Answers each question with the address 192.0.2.9. */
-const NAME_SERVER = `const socket = require("node:dgram").createSocket("udp4");
-socket.on("message", (query, { port, address }) => {
-  const question = query.subarray(12, query.indexOf(0, 12) + 5);
-  const [head, record] = ["81800001000100000000", "c00c00010001000000000004c0000209"];
-  const parts = [query.subarray(0, 2), Buffer.from(head, "hex"), question, Buffer.from(record, "hex")];
-  socket.send(parts, port, address);
-}).bind(53, process.argv[1]);`;
 
 function server(port: number, options: object): object {
   return {
@@ -47,8 +40,7 @@ t.setTimeout(NO_TIMEOUT);
 t.test("closed ports", { skip: labUnavailable() ?? false }, async t => {
   const lab = await startLab(t, "closed", { managers: 1, workers: 1 });
   const [m1, w1] = [lab.host("m1"), lab.host("w1")];
-  const inBackground = ["setsid", "-f", "sh", "-c", 'exec "$@" >/dev/null 2>&1', "sh"];
-  await w1.exec([...inBackground, process.execPath, "-e", NAME_SERVER, w1.addr]);
+  await w1.exec(inBackground(process.execPath, "-e", NAME_SERVER, w1.addr, "192.0.2.9"));
   const up = (hostIp?: string): Promise<unknown> =>
     m1.exec(["swarmd", "compose", "-f", "-", "up"], { input: project(w1.addr, hostIp) });
   const get = (place: string): readonly string[] => [

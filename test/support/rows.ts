@@ -1,6 +1,7 @@
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import { ROW_STEPS } from "../../src/migrations/rows/steps.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
+import type { Fork } from "../../src/model/forks/fork.ts";
 import { DEFAULT_SWARM_SPEC } from "../../src/model/service/defaults.ts";
 import type { Change } from "../../src/model/state/change.ts";
 import {
@@ -125,6 +126,25 @@ export function aNetwork(
     spec: { Name: fields.id, Driver: "overlay" },
     vni: 4_097,
     subnets: [{ subnet: "10.0.1.0/24", gateway: "10.0.1.1" }],
+    ...fields,
+  };
+}
+
+/** A fork of the project shop that has started. */
+export function aFork(fields: Partial<Draft<Fork>> & { readonly id: string }): Draft<Fork> {
+  return {
+    of: "shop",
+    purpose: "staging",
+    by: "root",
+    nodeId: "n1",
+    state: "started",
+    message: "",
+    release: 1,
+    dataAtMs: 0,
+    volumes: [],
+    allowed: [],
+    host: "",
+    expiresAtMs: 0,
     ...fields,
   };
 }

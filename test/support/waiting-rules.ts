@@ -5,6 +5,7 @@ import { NO_WAITS, type Waits, waitScript } from "../../src/overlay/core/client-
 import { UPLINK } from "../../src/overlay/core/names.ts";
 import type { NetworkPlan } from "../../src/overlay/core/plan.ts";
 import { diffNetwork, nothingYet } from "../../src/overlay/core/program.ts";
+import { inOwnRouter, type RootShell } from "./own-router.ts";
 
 /** Loads the rules of waiting connections into a kernel, between a client and a task. No daemon runs. */
 
@@ -20,20 +21,7 @@ exit if fork;
 while ($client = $server->accept) { <$client>; print $client "HTTP/1.0 204 OK\\r\\n\\r\\n" }`;
 
 /** curl exits with 7 if it is refused, and with 28 after a time-out. */
-const SETUP = `mount -t tmpfs none /run
-cd /run
-echo 1 | tee /proc/sys/net/ipv4/ip_forward >/proc/sys/net/ipv6/conf/all/forwarding
-echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad
-ip link set lo up
-plug() {
-  ip netns add $1
-  ip link add name $2 up type veth peer name eth0 netns $1
-  ip addr add 10.0.$3.1/24 dev $2
-  ip addr add fd00:$3::1/64 dev $2
-  printf '%s\\n' "link set eth0 up" "addr add 10.0.$3.2/24 dev eth0" "addr add fd00:$3::2/64 dev eth0 nodad" \\
-    "route add default via 10.0.$3.1" "route add ::/0 via fd00:$3::1" | ip -n $1 -batch -
-}
-plug client ${UPLINK.innerDevice} 1
+const SETUP = `plug client ${UPLINK.innerDevice} 1
 plug task task0 2
 visit() {
   ip netns exec client curl -gso /dev/null --noproxy '*' --connect-timeout $2 "$url:\${3:-80}" && code=0 || code=$?
@@ -89,17 +77,10 @@ wait $early
 cat early`;
 }
 
-/** `sh` runs a line of the shell as root. The namespaces and their processes end with that line. */
-export async function testWaitingRules(
-  t: Test,
-  sh: (line: string) => Promise<string>,
-): Promise<void> {
+export async function testWaitingRules(t: Test, sh: RootShell): Promise<void> {
   for (const family of ["ipv4", "ipv6"] as const) {
     for (const ingress of [false, true]) {
-      const script = btoa(scriptOf(family, ingress));
-      const said = await sh(
-        `unshare --net --mount --pid --fork sh -ec "$(echo ${script} | base64 -d)"`,
-      );
+      const said = await inOwnRouter(sh, scriptOf(family, ingress));
       const expected = [
         "after the limit: refused",
         "own task: refused",
@@ -108,11 +89,7 @@ export async function testWaitingRules(
         "closed port: waits",
         "early client: served",
       ];
-      t.strictSame(
-        said.trim().split("\n"),
-        expected,
-        `${ingress ? "published port" : "virtual address"}, ${family}`,
-      );
+      t.strictSame(said, expected, `${ingress ? "published port" : "virtual address"}, ${family}`);
     }
   }
 }

@@ -8,10 +8,10 @@ import type { StateView } from "../state/view.ts";
 import { canonicalIp } from "../text/ip.ts";
 
 /**
- * The destinations that a fork may reach (`Fork.allowed`). Specs need nothing for them: the allocator connects
- * each new task on a network of such a fork to the ingress network, whose rules let only these connections
- * pass. So a fork's first destination works only for tasks that are created after it. Any other change of the
- * list applies at once.
+ * The destinations that a fork may reach (`Fork.allowed`). Specs need nothing for them: the allocator
+ * connects each new task on a network of such a fork to the ingress network, whose rules let only these
+ * connections pass. So a fork's first destination works only for tasks that are created after it. Any other
+ * change of the list applies at once.
  */
 
 const HOST_AND_PORT = /^(?:\[([^\]]*:[^\]]*)\]|([^:]+)):([0-9]+)$/;

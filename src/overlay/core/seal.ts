@@ -47,7 +47,7 @@ export function withAnswer(
  * Why a task would connect a fork with something else. Null if it would not. The leader creates no such task,
  * so this is the second line of defence.
  */
-export function whyUnsealed(
+export function whyBreaksSeal(
   task: { readonly isOfFork: boolean; readonly hasHostPorts: boolean },
   networks: readonly Pick<OverlayNetwork, "name" | "ingress" | "fork">[],
 ): string | null {

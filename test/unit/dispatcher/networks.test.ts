@@ -21,6 +21,7 @@ import { MemoryStore } from "../../support/memory-store.ts";
 import { assertProperty } from "../../support/properties.ts";
 import {
   aCluster,
+  aFork,
   aNetwork,
   aNode,
   aService,
@@ -152,6 +153,29 @@ class Peer {
     this.#session.onClose();
   }
 }
+
+t.test(
+  "a task on the network of a fork is internal, and follows the allowed destinations",
+  async t => {
+    const Labels = { "swarmd.fork": "shop", "com.docker.stack.namespace": "copy" };
+    const network = aNetwork({ id: "net3", spec: { Name: "copy_default", Labels } });
+    const world = new World(
+      { op: "create", table: "forks", row: aFork({ id: "copy", allowed: ["api.test:443"] }) },
+      { op: "create", table: "networks", row: network },
+      taskRow("t5", "n1", "net3", "running"),
+    );
+    const { table } = await world.connect("n1", "10.77.0.1");
+    const endpoint = (): unknown[] => {
+      const { isInternal, allowed } = table.network("net3")?.endpoints.get("net3/t5") ?? {};
+      return [isInternal, allowed];
+    };
+    t.hasStrict(table.network("net3")?.network, { internal: true, fork: "copy" });
+    t.strictSame(endpoint(), [true, [{ host: "api.test", port: 443 }]]);
+    world.store.put({ op: "patch", table: "forks", id: "copy", fields: { allowed: [] } });
+    t.strictSame(endpoint(), [true, undefined]);
+    await world.end();
+  },
+);
 
 t.test("a node gets only the networks of its tasks", async t => {
   const world = new World(taskRow("t5", "n1", "net1", "running"));

@@ -489,3 +489,17 @@ t.test(
       t.strictSame(new Set(formsOf(parts)), new Set(["read-only"]));
   },
 );
+
+t.test(
+  "a task of a fork gives way to production, and gets none of the Engine's networks",
+  async t => {
+    const Labels = { "swarmd.fork": "shop" };
+    const mount = { Type: "volume", Source: "copy_data", Target: "/data" } as const;
+    const { HostConfig } = build({
+      container: { OomScoreAdj: -500, Mounts: [mount] },
+      spec: { Labels },
+    });
+    t.hasStrict(HostConfig, { OomScoreAdj: 1_000, CpuShares: 128, NetworkMode: "none" });
+    t.strictSame(HostConfig.Mounts, [{ ...mount, VolumeOptions: { Labels } }]);
+  },
+);
