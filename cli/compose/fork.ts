@@ -10,7 +10,7 @@ import { follow, Pending, type WaitFlags } from "../follow.ts";
 import { whenText } from "../format/backup-times.ts";
 import { listForks } from "../releases/forks.ts";
 import { localUser } from "../releases/provenance.ts";
-import { waitForRelease } from "../releases/release-wait.ts";
+import { type ReleaseWait, waitForRelease } from "../releases/release-wait.ts";
 import { wishedTime } from "./restore.ts";
 
 export interface ForkFlags extends WaitFlags {
@@ -21,6 +21,8 @@ export interface ForkFlags extends WaitFlags {
   readonly node?: string;
   readonly yes?: boolean;
 }
+
+type ForkWait = Pick<ReleaseWait, "timeout" | "quiet" | "afterwards" | "onPoll">;
 
 const POLL_MS = 100;
 
@@ -63,7 +65,7 @@ export async function createFork(
   context: CliContext,
   name: string,
   request: ForkRequest,
-  flags: WaitFlags = {},
+  flags: ForkWait = {},
 ): Promise<ForkPlan> {
   const plan = await sendFork(context, name, request);
   await awaitFork(context, name, flags);
@@ -86,26 +88,23 @@ export async function findFork(context: CliContext, name: string): Promise<ForkV
 }
 
 /** Waits until the fork has its data, and its services work. */
-export async function awaitFork(
-  context: CliContext,
-  name: string,
-  { timeout, quiet }: WaitFlags,
-): Promise<void> {
-  const afterwards = "The cluster continues without this command. See: swarmd compose ls";
+export async function awaitFork(context: CliContext, name: string, wait: ForkWait): Promise<void> {
+  const { timeout, quiet } = wait;
+  const afterwards =
+    wait.afterwards ?? "The cluster continues without this command. See: swarmd compose ls";
+  const removal = wait.afterwards ?? `To remove it: ${composeCommand(name, "down -v")}`;
   await follow(context, { afterwards, timeout, quiet, everyMs: POLL_MS }, async progress => {
     const { state = "removing", message = "" } = (await findFork(context, name)) ?? {};
     if (state === "started") return undefined;
     if (state === "removing") throw new CliError(`the fork ${name} was removed meanwhile`);
     if (state === "failed")
-      throw new CliError(
-        `the fork ${name} has failed: ${message}\nTo remove it: ${composeCommand(name, "down -v")}`,
-      );
+      throw new CliError(`the fork ${name} has failed: ${message}\n${removal}`.trimEnd());
     const step = state === "clearing" ? "Removing the earlier copy" : "Copying the data";
     const text = message === "" ? step : `${step}: ${message}`;
     progress.tell(text);
     return new Pending(text);
   });
-  await waitForRelease(context, name, 1, { timeout, quiet });
+  await waitForRelease(context, name, 1, wait);
 }
 
 /** Removes a fork with all that it has, and waits until it is gone. */

@@ -5,6 +5,7 @@ import { undoCommand } from "../../src/model/text/compose-commands.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
+import type { Progress } from "../format/progress.ts";
 import { NO_REPORTS, type Reports } from "../outcome/core/operation.ts";
 import type { Outcome } from "../outcome/core/outcome.ts";
 import { serviceReports, siteReports } from "../outcome/reports.ts";
@@ -15,7 +16,7 @@ import { tellRefusedLookups } from "./forks.ts";
 import { ReleaseProgress } from "./release-progress.ts";
 import { WaitingLogs } from "./waiting-logs.ts";
 
-interface ReleaseWait extends WaitFlags {
+export interface ReleaseWait extends WaitFlags {
   /** Absent if the leader judges the sites. */
   readonly before?: Reports;
   readonly isRollback?: boolean;
@@ -23,6 +24,14 @@ interface ReleaseWait extends WaitFlags {
   readonly onlyStarts?: boolean;
   /** What was done and how to undo it, for a change that breaks a site. */
   readonly wayBack?: string;
+  /** As in `Wait`. */
+  readonly afterwards?: string | undefined;
+  /** Sees each result first, and may throw to end the wait. */
+  readonly onPoll?: (
+    outcome: Outcome,
+    release: ReleaseView | undefined,
+    progress: Progress,
+  ) => Promise<void>;
 }
 
 /** Another deployment came before the result. */
@@ -42,12 +51,13 @@ export function waitForRelease(
     isRollback = false,
     onlyStarts = false,
     wayBack = "",
+    afterwards = `The cluster continues without this command: swarmd stack history ${stack}`,
+    onPoll,
     quiet,
     timeout,
   }: ReleaseWait,
 ): Promise<readonly string[]> {
   const history = `swarmd stack history ${stack}`;
-  const afterwards = `The cluster continues without this command: ${history}`;
   const operation = { kind: "release", before, isRollback, onlyStarts } as const;
   const watch = new OutcomeWatch(context, operation, { stack });
   const shown = new ReleaseProgress(stack, context.stdoutIsTty);
@@ -61,6 +71,7 @@ export function waitForRelease(
     const release = number === 0 ? undefined : (found ?? undefined);
     const outcome = await watch.poll(release);
     if (outcome.services.length === 0) throw new CliError(`stack ${stack} was removed`);
+    await onPoll?.(outcome, release, progress);
     if (release?.failure !== undefined && !isTold) {
       progress.erase();
       await tellFailure(context, stack, release);
@@ -191,12 +202,13 @@ function endText(
   return [...lines, ...logs].join("\n");
 }
 
-async function tellFailure(
+/** Says why a release has failed or is blamed, and shows the logs of the services that may be the cause. */
+export async function tellCause(
   context: CliContext,
   stack: string,
   release: ReleaseView,
 ): Promise<void> {
-  const { service = "", reason = "", jobs = [] } = release.failure ?? {};
+  const { service = "", reason = "" } = release.failure ?? release.blame ?? {};
   const changed = release.suspects?.map(name => unscoped(stack, name)).join(", ");
   context.warn(
     changed === undefined
@@ -211,6 +223,15 @@ async function tellFailure(
     if (changed !== undefined && lines.length > 0) context.warn(`Log of ${unscoped(stack, name)}:`);
     for (const line of lines) context.warn(`  | ${line}`);
   }
+}
+
+async function tellFailure(
+  context: CliContext,
+  stack: string,
+  release: ReleaseView,
+): Promise<void> {
+  await tellCause(context, stack, release);
+  const { jobs = [] } = release.failure ?? {};
   if (release.state !== "rolled back") return;
   if (jobs.length > 0) {
     const names = jobs.map(job => unscoped(stack, job)).join(", ");

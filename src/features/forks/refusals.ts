@@ -8,6 +8,7 @@ import { nodeHostname, servicesOfStack } from "../../control/core/lookup.ts";
 import { isLimited, owns } from "../../model/access/projects.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { type Fork, isFork } from "../../model/forks/fork.ts";
+import { isRehearsalName } from "../../model/forks/rehearsal-name.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { releasesOf } from "../../model/state/releases.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
@@ -41,7 +42,7 @@ export function checkProduction(view: StateView, of: string, isOfBackup: boolean
 
 /** Refuses a name under which anything exists that is not a fork of this production. */
 export function checkName(view: StateView, name: string, of: string): void {
-  if (!FORK_NAME.test(name)) {
+  if (!FORK_NAME.test(name) && !isRehearsalName(of, name)) {
     const rule = "use up to 50 lower-case letters, digits and hyphens";
     throw new SwarmError("invalid_argument", `'${name}' is not a valid name for a fork: ${rule}`);
   }

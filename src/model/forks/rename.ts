@@ -78,7 +78,8 @@ function inStack(labels: Labels | undefined, { id }: Names): Labels {
 /** For a name that may lack its project's prefix, and then means the same in the fork. */
 function referenceIn({ id, of }: Names, name: string): string {
   const short = unscoped(of, name);
-  return short === name ? name : scoped(id, short);
+  // The names of a rehearsal begin with that of production too.
+  return short === name || unscoped(id, name) !== name ? name : scoped(id, short);
 }
 
 /** Renames all that a service refers to. */

@@ -13,8 +13,10 @@ import type { StateView } from "./view.ts";
 /** A user's right in a project. */
 type Holder = Pick<AccessEntry, "name" | "project">;
 
-function isSubproject(stack: string, { project }: Holder): boolean {
-  return project !== "" && stack !== project && owns(project, stack);
+function isSubproject(view: StateView, stack: string, { project }: Holder): boolean {
+  // The fork of a rehearsal is meant for those who may deploy its production.
+  const isRehearsal = view.table("forks").get(stack)?.purpose === "rehearsal";
+  return project !== "" && stack !== project && owns(project, stack) && !isRehearsal;
 }
 
 /** The stacks that have services, or releases to which they can return. */
@@ -28,7 +30,7 @@ function stackNames(view: StateView): ReadonlySet<string> {
 }
 
 export function subprojectsOf(view: StateView, holder: Holder): readonly string[] {
-  return [...stackNames(view)].filter(stack => isSubproject(stack, holder)).sort();
+  return [...stackNames(view)].filter(stack => isSubproject(view, stack, holder)).sort();
 }
 
 /** Whether any key of this user for this project was made for its subprojects too. */
@@ -56,7 +58,7 @@ export function checkNewStack(view: StateView, labels: Labels | undefined): void
   const key = view
     .table("access")
     .unordered()
-    .find(entry => isSubproject(stack, entry) && !includesSubprojects(view, entry));
+    .find(entry => isSubproject(view, stack, entry) && !includesSubprojects(view, entry));
   if (key === undefined || stackNames(view).has(stack)) return;
   const other = stack.replaceAll("_", "-");
   throw new SwarmError(
