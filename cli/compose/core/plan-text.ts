@@ -76,7 +76,7 @@ export function planText(facts: PlanFacts, isWhole: boolean): string {
       : sectionsOf(facts).flatMap(([title, own]) =>
           untold(own).length === 0 ? [] : [`${title}:`, ...untold(own)],
         );
-  return `${[headline(project), ...lines, ...(isSame ? ["No changes"] : [])].join("\n")}\n`;
+  return `${[headline(project, outcome), ...lines, ...(isSame ? ["No changes"] : [])].join("\n")}\n`;
 }
 
 /** docker compose runs each job again with every `up`. */
@@ -102,6 +102,9 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
   const copied = notes.paths.filter(({ volume }) =>
     outcome.directories.some(directory => directory.volume === volume),
   );
+  // The seal of a fork takes away what these sections are about.
+  const unlessFork = (...sections: readonly Section[]): readonly Section[] =>
+    outcome.forkOf === undefined ? sections : [];
   return [
     [
       "Images and files",
@@ -115,14 +118,16 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
         })),
     ],
     ["Data", [...dataLines(translation, outcome), ...keptPathLines(facts)]],
-    [`Shared with project ${shares?.original}`, shares?.lines.map(advice) ?? []],
-    [
-      "Cannot fail over",
+    ...unlessFork(
+      [`Shared with project ${shares?.original}`, shares?.lines.map(advice) ?? []],
       [
-        ...tieLines(notes, outcome).map(advice),
-        ...(isOneHost ? [] : lossLine(name, notes, outcome)),
+        "Cannot fail over",
+        [
+          ...tieLines(notes, outcome).map(advice),
+          ...(isOneHost ? [] : lossLine(name, notes, outcome)),
+        ],
       ],
-    ],
+    ),
     ["Stops for each update", stopLines(notes).map(advice)],
     ["Open on every address of the hosts, also public ones", outcome.openPorts.map(advice)],
     [
@@ -132,7 +137,7 @@ function sectionsOf(facts: PlanFacts): readonly Section[] {
         ...warningLines(facts),
       ],
     ],
-    ["No longer served", lostHosts],
+    ...unlessFork(["No longer served", lostHosts]),
     ["Must stop first", outcome.obstacles ?? []],
     ["To move in from docker compose", moveInLines(name, outcome)],
     ["Containers of docker compose", retiredLines(name, outcome)],
@@ -172,9 +177,13 @@ function stopLines({ stopping }: Notes): readonly string[] {
   return [...noteLines(stopping), ...hints];
 }
 
-function headline({ name, files, envFiles }: PlanFacts["project"]): string {
+function headline(
+  { name, files, envFiles }: PlanFacts["project"],
+  { forkOf }: DeployOutcome,
+): string {
+  const fork = forkOf === undefined ? "" : `, a sealed fork of ${forkOf}`;
   const variables = envFiles.length === 0 ? "" : `, with the variables of ${envFiles.join(", ")}`;
-  return `Project ${name}, from ${files.join(", ")}${variables}`;
+  return `Project ${name}${fork}, from ${files.join(", ")}${variables}`;
 }
 
 function moveInLines(

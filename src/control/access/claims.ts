@@ -1,8 +1,10 @@
 import type { Role } from "../../model/access/person.ts";
 import { isAtLeast, mayUseImage, owns } from "../../model/access/projects.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { forkOf } from "../../model/forks/fork.ts";
 import type { Claim, ClaimKind } from "../../model/service/claim.ts";
 import { claimsOf, powersOf } from "../../model/service/claims.ts";
+import { imagesOf } from "../../model/service/images.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { findUsersSecret } from "../../model/service/site-users.ts";
 import { findDependency } from "../../model/service/start-order.ts";
@@ -10,7 +12,7 @@ import { isWildcard } from "../../model/state/edge.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { COPY_PREFIXES } from "../../model/volumes/directories.ts";
-import { visibleServices } from "../core/lookup.ts";
+import { servicesOfStack, visibleServices } from "../core/lookup.ts";
 import { checkRoutes } from "./host-names.ts";
 import { type Asked, powersIn } from "./powers.ts";
 import { copyOfAdmins, needsAdmin, outside, volumeOfAdmins, wildcardOfAdmins } from "./refusals.ts";
@@ -80,7 +82,7 @@ function mayClaim(
     case "host name":
       return true;
     case "image":
-      return mayUseImage(person, name);
+      return mayUseImage(person, name) || isImageOfFork(view, spec, name);
     case "dependency": {
       const found = findDependency(serviceName => view.serviceByName(serviceName), spec, name);
       if (found !== undefined) return ownsAny([found.spec.Name]);
@@ -95,6 +97,15 @@ function mayClaim(
     default:
       return ownsAny([name]);
   }
+}
+
+/** Whether the service's fork runs the image already. A fork has the images of production. */
+function isImageOfFork(view: StateView, { Labels }: ServiceSpec, image: string): boolean {
+  const fork = forkOf(view, Labels);
+  return (
+    fork !== undefined &&
+    servicesOfStack(view, fork.id).some(({ spec }) => imagesOf(readService(spec)).includes(image))
+  );
 }
 
 /** The volumes of services with host privileges. Writing to one could give control of the host. */

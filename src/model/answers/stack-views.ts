@@ -164,6 +164,8 @@ export interface DeployOutcome extends StackOutcome {
   readonly newPaths: readonly string[];
   /** Whether the stack was created by another command, so that this deployment takes it over. */
   readonly takesOver: boolean;
+  /** If the project is a fork: the name of production. */
+  readonly forkOf?: string;
   readonly warnings: readonly string[];
   /** In a plan: what the deployment is refused for, unless the user consents. */
   readonly harms?: readonly Harm[];

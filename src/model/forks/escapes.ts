@@ -9,6 +9,7 @@ import {
   mayHaveData,
 } from "../service/host-paths.ts";
 import { readService } from "../service/read-service.ts";
+import { predefinedName } from "../state/predefined-networks.ts";
 import { cleanPath } from "../text/clean-path.ts";
 
 /**
@@ -26,8 +27,17 @@ const HOST_FACTS = /^\/etc\/(?:passwd|group|hostname|machine-id|os-release|ssl)$
 /** The places of swarmd's own keys and state. */
 const OF_SWARMD = ["/var/lib/swarmd", "/etc/swarmd"];
 
-/** Whether a fork gets this path of its host as it is, but read-only, even if its mount is writable. */
-export function isHostFact(path: string): boolean {
+/** A spec does not say whether a path is a file, so its name must. No volume can stand in for a file. */
+const SETTINGS_FILE = /\.(?:cfg|cnf|conf|crt|env|ini|json|key|pem|php|sh|toml|xml|ya?ml)$/;
+/** Even a reader of such a file can lock out its writer. */
+const DATA_FILE = /\.(?:db|log|sqlite3?)$/;
+
+/** Whether a fork may read this path of its host in place of writing to it. */
+export function staysReadOnly(path: string): boolean {
+  return isHostFact(path) || SETTINGS_FILE.test(path);
+}
+
+function isHostFact(path: string): boolean {
   return isOnAllHosts(path) || HOST_FACTS.test(path);
 }
 
@@ -39,20 +49,21 @@ function whyMountEscapes(mount: Mount): string | null {
   const source = hostPathOf(mount);
   if (source === null) return Type === "volume" ? null : `mounts ${Source}`;
   const path = cleanPath(source);
-  if (!path.startsWith("/") || source.includes("{{")) return `mounts ${source} of its host`;
+  if (!source.startsWith("/") || source.includes("{{")) return `mounts ${source} of its host`;
   if (isHostFact(path)) return null;
   // A writable directory is replaced by a volume. A read-only one stays, and a socket in it would still work.
-  const isSafe = ReadOnly ? !isOfTheSystem(path) : mayHaveData(path);
-  return isSafe && !OF_SWARMD.some(own => isInside(own, path))
-    ? null
-    : `mounts ${path} of its host`;
+  const isSafe = ReadOnly || staysReadOnly(path) ? !isOfTheSystem(path) : mayHaveData(path);
+  const isPrivate = DATA_FILE.test(path) || OF_SWARMD.some(own => isInside(own, path));
+  return isSafe && !isPrivate ? null : `mounts ${path} of its host`;
 }
 
 /** Why a fork cannot have the service, as words that follow its name. Null if it can. */
 export function whyEscapes(spec: ServiceSpec): string | null {
-  const { mounts, container } = readService(spec);
+  const { mounts, container, networks } = readService(spec);
   const ofMount = mounts.map(whyMountEscapes).find(why => why !== null);
   if (ofMount !== undefined) return ofMount;
+  if (networks.some(({ Target }) => predefinedName(Target) === "host"))
+    return "uses the host's network";
   // The Engine accepts only sysctls of the container's own namespaces.
   const {
     EndpointSpec: _ports,

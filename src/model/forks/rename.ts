@@ -115,7 +115,7 @@ function forkService(sent: ServiceSpec, fork: Names): ServiceSpec {
 }
 
 /** The fork's name for the source of a volume mount, which may be a template. */
-export function forkedSource(fork: Names, source: string): string {
+function forkedSource(fork: Names, source: string): string {
   return source === "" || NAMED_AFTER_SERVICE.test(source) ? source : forkedName(fork, source);
 }
 

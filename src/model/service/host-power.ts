@@ -106,7 +106,11 @@ const CHECKS: readonly ((service: Settings) => readonly string[])[] = [
       .map(([name, value]) => `log option ${name}=${value}`),
 ];
 
-function powerOfMount({ Type = "volume", Source = "", VolumeOptions }: Mount): readonly string[] {
+export function powerOfMount({
+  Type = "volume",
+  Source = "",
+  VolumeOptions,
+}: Mount): readonly string[] {
   if (Type === "tmpfs" || Type === "image") return [];
   if (Type !== "volume") return [`mount of ${Source}`];
   const { Name: driver = "", Options: options = {} } = VolumeOptions?.DriverConfig ?? {};

@@ -1,6 +1,7 @@
 import { deepEqual } from "../../base/deep-equal.ts";
 import { concernsTool } from "../../model/service/foreign-labels.ts";
 import type { Schedule } from "../../model/service/options/schedule.ts";
+import { readService } from "../../model/service/read-service.ts";
 import { type ReadDueTimes, scheduleIn } from "../../model/service/schedule.ts";
 import {
   currentRun,
@@ -46,7 +47,8 @@ function planSchedule(view: StateView, key: string, ctx: PlanContext, read: Read
   const schedule = scheduleIn(view, service.spec);
   const state = service.schedule ?? null;
   if (schedule === null || state === null) return syncScheduleState(view, service, ctx.nowMs);
-  if (state.suspended) return EMPTY_PLAN;
+  // In a fork, only a user starts a run.
+  if (state.suspended || readService(service.spec).forkOf !== null) return EMPTY_PLAN;
   const times = read(schedule.expression, schedule.timezone);
   const wakeAtMs = nextDue(state, times, ctx.nowMs);
   const dueMs = times.latest(ctx.nowMs);

@@ -16,6 +16,7 @@ import { visibleServices } from "../lookup.ts";
 import { checkAffinity } from "./affinity.ts";
 import { checkNewPorts } from "./cluster-ports.ts";
 import { checkFixedAddresses } from "./fixed-addresses.ts";
+import { checkServiceSeal } from "./forks.ts";
 import { checkHostAccess } from "./host-access.ts";
 import { checkHostNames } from "./host-names.ts";
 import { checkImagePlatform } from "./image-platform.ts";
@@ -87,6 +88,7 @@ export function checkConflicts(view: StateView, proposal: Proposal): void {
   const { spec, present } = proposal;
   checkNewStack(view, spec.Labels);
   checkReferences(view, spec);
+  checkServiceSeal(view, spec, present);
   checkTaskToJoin(view, spec);
   const kinds = new Set<string>(conflictKindsOf(spec));
   for (const [kind, check] of Object.entries(CHECKS)) {

@@ -11,6 +11,7 @@ import { seesNetwork, shownNetwork } from "../../access/sight.ts";
 import { checkSeen, created, ofAnyProject, ofNetwork } from "../../access/subjects.ts";
 import type { OperationContext } from "../../context.ts";
 import { checkEncryptionPorts } from "../../core/conflicts/cluster-ports.ts";
+import { checkNetworkSeal } from "../../core/conflicts/forks.ts";
 import { isIngress, refuseNetworkInUse } from "../../core/conflicts/references.ts";
 import { rpcError } from "../../core/errors.ts";
 import { clusterOf, findNetwork } from "../../core/lookup.ts";
@@ -87,6 +88,7 @@ async function createNetwork(
     ctx.submit(changes).catch(withoutRpcPrefix);
   await ctx.exclusive(["networks", "ports"], () =>
     createOnce({ ...ctx, submit }, { table: "networks", id, spec }, () => {
+      checkNetworkSeal(ctx.view, spec);
       if (spec.Ingress === true) checkOnlyIngress(ctx.view);
       if (isEncrypted({ spec })) checkEncryptionPorts(ctx.view);
       return createNetworkChanges(ctx.view, clusterOf(ctx.view), { id, spec });

@@ -42,7 +42,10 @@ function cronJob({ view, nowMs }: OperationContext, service: Service, schedule: 
   });
   const fails =
     failure === null ? [] : [`failed and is being retried: ${taskProblemText(view, failure)}`];
-  const hasNextRun = state !== null && !state.suspended && scheduleIn(view, service.spec) !== null;
+  const isForked = readService(service.spec).forkOf !== null;
+  const ofFork = isForked ? ["in a fork, only swarmd cron run starts it"] : [];
+  const hasNextRun =
+    !isForked && state !== null && !state.suspended && scheduleIn(view, service.spec) !== null;
   return {
     id: service.id,
     name: service.spec.Name,
@@ -52,7 +55,8 @@ function cronJob({ view, nowMs }: OperationContext, service: Service, schedule: 
     last: runs[0] ?? null,
     runs,
     nextMs: hasNextRun ? nextDue(state, readDueTimes(expression, timezone), nowMs) : null,
-    note: state === null ? whyNotScheduled(view) : [...fails, ...notesOf(state)].join("; "),
+    note:
+      state === null ? whyNotScheduled(view) : [...fails, ...ofFork, ...notesOf(state)].join("; "),
   };
 }
 

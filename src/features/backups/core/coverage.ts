@@ -2,6 +2,7 @@ import { isIn, lookupBy } from "../../../base/lookups.ts";
 import { MIB } from "../../../base/units.ts";
 import type { UnsavedData } from "../../../model/answers/bucket-views.ts";
 import type { Mount } from "../../../model/api/service-spec.ts";
+import { forkOwning } from "../../../model/forks/seal-check.ts";
 import {
   hostPathOf,
   isInside,
@@ -165,7 +166,7 @@ function directoriesOf(view: StateView, volumes: readonly string[]): Map<string,
 }
 
 function copyableVolumes(view: StateView): readonly string[] {
-  return keptNames(view).filter(name => isCopyable(view, name));
+  return keptNames(view).filter(name => isCopyable(view, name) && !forkOwning(view, name));
 }
 
 /** The volumes and directories that get backups unless their labels say otherwise. Sorted. */

@@ -45,7 +45,6 @@ import { currentOf, releasesOf } from "../../../model/state/releases.ts";
 import type { Service } from "../../../model/state/rows.ts";
 import { stackOf, unscoped } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { normalizeServiceSpec } from "../../../model/validation/service.ts";
 import { bucketOf } from "../../../model/volumes/backups.ts";
 import { withSharedFiles } from "../../../model/volumes/shared-files.ts";
 import { standbyNotes } from "../../standby/core/plan-notes.ts";
@@ -91,6 +90,7 @@ import { locateData } from "./old-directories.ts";
 import { chooseHost, createPaths, onHost, pathNotes } from "./one-host.ts";
 import { openPortsOf, portNotes } from "./ports.ts";
 import { provenanceFields } from "./provenance.ts";
+import { requestToDeploy } from "./sealing.ts";
 import { servicesToSwitch } from "./switch.ts";
 import { lackOfRoom } from "./switch-room.ts";
 
@@ -126,10 +126,8 @@ export async function deployProject(
   args: DeployArgs,
 ): Promise<DeployOutcome> {
   const { name: stack, id, isPlan } = args;
-  const sent = {
-    ...args.request,
-    Services: (args.request.Services ?? []).map(normalizeServiceSpec),
-  };
+  const fork = ctx.view.table("forks").get(stack);
+  const { request: sent, notes: ofSeal } = requestToDeploy(ctx.view, stack, args.request);
   const present = servicesOfStack(ctx.view, stack);
   const needsTakeOver = present.some(({ spec }) => !readService(spec).isCompose);
   const { Remounts = [] } = sent;
@@ -176,7 +174,7 @@ export async function deployProject(
     ...usersWarnings(dryRun.view, service.spec),
     ...affinityWarnings(dryRun.view, service.spec),
   ]);
-  const ofBackups = backupNotes(ctx.view, volumes);
+  const ofBackups = fork ? [] : backupNotes(ctx.view, volumes);
   const advice = [
     ...portNotes(dryRun.view, Services),
     ...watcherNotes(dryRun.view, stack),
@@ -191,8 +189,10 @@ export async function deployProject(
     standingWarnings: [...(bucketOf(ctx.view) ? [] : ofBackups), ...advice],
     ...place,
     takesOver: needsTakeOver,
+    ...(fork && { forkOf: fork.of }),
     openPorts: openPortsOf(dryRun.view, Services),
     warnings: [
+      ...ofSeal,
       ...warnings,
       ...found.notes,
       ...old.notes,
@@ -209,7 +209,7 @@ export async function deployProject(
   if (isPlan) {
     const shown = args.withSpecs === true ? steps.map(step => shownStep(dryRun, step)) : [];
     const { notes, ...backup } = backupPlan(ctx.view, stack, steps);
-    const warnings = [...facts.warnings, ...notes];
+    const warnings = [...facts.warnings, ...(fork ? [] : notes)];
     const left = await leftoversOf(ctx, old, found);
     const finished = present.flatMap(one => (isFinishedScript(ctx, one) ? one.spec.Name : []));
     return { ...facts, ...plan, ...left, warnings, harms, steps: shown, finished, ...backup };

@@ -24,6 +24,8 @@ export async function harmsOf(
   ctx: OperationContext,
   { stack, request, found, old, isForeign, isPlan }: Judged,
 ): Promise<readonly Harm[]> {
+  // The fork of a rehearsal has nothing to lose. Production's own plan asks for the consents.
+  if (request.Rehearses) return [];
   const { Services, Remove = [], Known, Consents = [] } = request;
   const { directories, volumes } = found;
   const { blockers, returning } = old;

@@ -64,7 +64,8 @@ export function blockerAtSource(
   }
   for (const { service, slot } of group.users) {
     const isTied = [...mountedNames(service).keys()].some(name => isKept(view, name));
-    const { name, data } = readService(service.spec);
+    const { name, data, forkOf } = readService(service.spec);
+    if (forkOf !== null) return `it belongs to a fork of ${forkOf}: fork that again with --node`;
     // The replicas share the volume's name (`slot` is null), and no kept volume ties them to one node.
     const hasCopyOnEachNode = slot === null && !isTied && isSpread(service);
     if (!hasCopyOnEachNode || data === "disposable") continue;

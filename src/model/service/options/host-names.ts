@@ -17,7 +17,7 @@ export const HOST_LABEL = "swarmd.host";
 /** Service label with further names, which redirect to the first name in `HOST_LABEL`. */
 export const REDIRECT_LABEL = "swarmd.host.redirect";
 /** Service label with the protocol that the containers speak. */
-const HOST_PROTOCOL_LABEL = "swarmd.host.protocol";
+export const HOST_PROTOCOL_LABEL = "swarmd.host.protocol";
 
 /** Limit of entries in one label. */
 const ROUTES_MAX = 64;
