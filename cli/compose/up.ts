@@ -221,7 +221,9 @@ async function check(context: CliContext, draft: Draft, flags: UpFlags): Promise
   const wanted = planned.request.Services ?? [];
   context.waitsFor?.("the leader must check the project");
   refuseMissingMain(wanted, deployed);
-  await checkNetworks(context, planned.externalNetworks);
+  // A fork gets its own networks in place of external ones.
+  if (deployed.every(spec => readService(spec).forkOf === null))
+    await checkNetworks(context, planned.externalNetworks);
   const { outcome, Recreate, reorders } = await askLeader(context, draft, flags);
   const specs = specsOf(deployed, wanted, draft.removed);
   const isOneHost = (await context.client().get<ApiNode[]>("/nodes")).length === 1;
