@@ -12,6 +12,7 @@ import { humanDuration } from "../format/human.ts";
 import { type Column, type ListFlags, printList } from "../format/list.ts";
 import { formatTable } from "../format/table.ts";
 import { unsavedLines } from "../format/unsaved.ts";
+import { startChecksText } from "./start-checks.ts";
 
 export function lastText({ last, schedule }: BackupRow, nowMs: number): string {
   if (schedule === "off") return "off";
@@ -47,12 +48,21 @@ function columnsAt(nowMs: number): readonly Column<BackupRow>[] {
 /** `swarmd bucket status`. It fails if anything needs attention, so that scripts notice. */
 export async function showStatus(context: CliContext, flags: ListFlags): Promise<void> {
   const bucket = await context.client().own("GET /swarmd/v1/bucket");
-  const { address, backups, unsaved } = bucket;
+  const { address, backups, unsaved, startsWeekly, startChecks = [] } = bucket;
   if (address === "")
     throw new CliError("no bucket is set, so nothing is backed up: see swarmd bucket set --help");
-  if (flags.format === undefined && flags.json !== true) context.out(`Bucket: ${address}\n\n`);
+  const isPlain = flags.format === undefined && flags.json !== true;
+  const weekly = startsWeekly ? "Each compose project is started from it once a week.\n" : "";
+  if (isPlain) context.out(`Bucket: ${address}\n${weekly}\n`);
   printList(context, backupRows(bucket), columnsAt(context.nowMs()), flags, ({ name }) => name);
-  const faulty = backups.filter(({ problem }) => problem !== "").map(({ name }) => name);
+  const starts = startChecksText(startChecks, context.nowMs());
+  if (isPlain && starts !== "") context.out(`\n${starts}`);
+  const faulty = [
+    ...backups.filter(({ problem }) => problem !== "").map(({ name }) => name),
+    ...startChecks
+      .filter(({ results }) => results.some(({ verdict }) => verdict === "failed"))
+      .map(({ project }) => `${project} (to try again: swarmd bucket check --start)`),
+  ];
   const lines = [
     ...(faulty.length > 0 ? [`backups need attention: ${faulty.join(", ")}`] : []),
     ...unsavedLines(unsaved),

@@ -26,6 +26,8 @@ import {
 export interface SetFlags {
   readonly credentialsFile?: string;
   readonly recoveryFile: string;
+  readonly weeklyStart?: true;
+  readonly weeklyStartOff?: true;
 }
 
 const PASSWORD_BYTES = 32;
@@ -54,7 +56,11 @@ export async function setBucket(
     password: known?.password ?? randomBytes(PASSWORD_BYTES).toString("base64url"),
   };
   if (known === null) await createRecoveryFile(path, access);
-  const setting = context.client().own("POST /swarmd/v1/bucket", { body: bodyOf(access) });
+  const body = {
+    ...bodyOf(access),
+    StartsWeekly: flags.weeklyStartOff ? false : flags.weeklyStart,
+  };
+  const setting = context.client().own("POST /swarmd/v1/bucket", { body });
   const { unableNodes } = await setting.catch(async (error: unknown) => {
     // After other errors the cluster may have stored the password.
     const isRefused = error instanceof ApiError && [BAD_REQUEST, 403, 404].includes(error.status);
@@ -63,9 +69,12 @@ export async function setBucket(
   });
   if (known !== null) await replaceFile(path, recoveryText(access));
   context.out(`Backups go to ${address}.\n\n`);
-  const { backups, isPaused, unsaved } = await context.client().own("GET /swarmd/v1/bucket");
+  const { backups, isPaused, unsaved, startsWeekly } = await context
+    .client()
+    .own("GET /swarmd/v1/bucket");
   await tellVolumes(context, backups);
   if (unsaved?.length) context.out(`${unsavedLines(unsaved).join("\n")}\n\n`);
+  if (startsWeekly) context.out("Each compose project is started from its backup once a week.\n");
   const next = isPaused
     ? "This cluster writes nothing to the bucket before: swarmd bucket resume"
     : "The first backups start now. See: swarmd bucket status";

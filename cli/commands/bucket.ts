@@ -1,8 +1,10 @@
 import type { Command } from "commander";
+import { offSwitch } from "../argv.ts";
 import { backUp, checkBucket, showStatus } from "../bucket/backups.ts";
 import { createRecoveryFile } from "../bucket/recovery-file.ts";
 import { confirmAndRestoreAll } from "../bucket/restore.ts";
 import { type SetFlags, setBucket } from "../bucket/set.ts";
+import { checkStarts } from "../bucket/start-checks.ts";
 import type { CliContext } from "../context.ts";
 import type { ListFlags } from "../format/list.ts";
 import { checkKeyPlace } from "../keys/key-place.ts";
@@ -27,6 +29,8 @@ export function addBucketCommands(program: Command, context: CliContext): void {
       "--credentials-file <path>",
       "for S3: lines with AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY=",
     )
+    .option("--weekly-start", "run 'bucket check --start' once a week; =false ends that")
+    .addOption(offSwitch("weekly-start"))
     .action((address: string, flags: SetFlags) => setBucket(context, address, flags));
   bucket
     .command("status")
@@ -41,7 +45,10 @@ export function addBucketCommands(program: Command, context: CliContext): void {
   bucket
     .command("check")
     .description("Restore the newest backups into scratch directories, and verify them")
-    .action(() => checkBucket(context));
+    .option("--start", "instead, start each compose project from its backup, in a temporary fork")
+    .action(({ start }: { readonly start?: boolean }) =>
+      start ? checkStarts(context) : checkBucket(context),
+    );
   bucket
     .command("restore")
     .description("In a restored cluster: remove the old nodes, and restore their volumes")

@@ -232,6 +232,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "GET /swarmd/v1/bucket/keys": () => ({}),
   "GET /swarmd/v1/bucket/volumes/{name}/archive": p => ({ params: [`${p}_old`] }),
   "POST /swarmd/v1/bucket/check": () => ({}),
+  "POST /swarmd/v1/bucket/check-start": () => ({}),
   "POST /swarmd/v1/bucket/resume": () => ({}),
   "POST /swarmd/v1/bucket/recover": () => ({}),
   "POST /swarmd/v1/bucket/restore-cluster": () => ({ json: { Address: "nowhere", Password: "" } }),

@@ -1,4 +1,7 @@
+import { MS_PER_S } from "../../base/units.ts";
 import type { Snapshot } from "../node/backup-work.ts";
+import type { StartCheck, StartResult } from "../state/bucket-rows.ts";
+import { duration } from "../text/durations.ts";
 
 /**
  * The API's answers about backups and restores (docs/design/bucket.md). The *bucket* is the storage outside
@@ -70,6 +73,32 @@ export interface BucketView {
   readonly unsaved?: readonly UnsavedData[];
   /** Only in the API's answer, and absent if there are none. */
   readonly unused?: readonly UnusedBackup[];
+  /** Only in the API's answer, and absent if it is false. */
+  readonly startsWeekly?: true;
+  /** Only in the API's answer, and absent if no project has had one. */
+  readonly startChecks?: readonly StartCheckView[];
+}
+
+export interface StartCheckView extends StartCheck {
+  /** What its fork is doing, as `Fork.state`. Empty if it has none. */
+  readonly phase: string;
+}
+
+/** A result of a start check for users: a sentence, and the facts behind it. */
+export function startResultText(
+  project: string,
+  { verdict, atMs, durationMs, backupAtMs, text, notes }: StartResult,
+  nowMs: number,
+): { readonly text: string; readonly detail: string } {
+  const when = nowMs - atMs < MS_PER_S ? "just now" : `${duration(nowMs - atMs)} ago`;
+  const backup = backupAtMs > 0 ? [`The backup was ${duration(atMs - backupAtMs)} old`] : [];
+  const sentences = {
+    proven: `${project} started from its backup ${when}, in ${duration(durationMs)}`,
+    failed: `${project} did not start from its backup`,
+    unproven: `The backup of ${project} is not proven`,
+  };
+  const tried = verdict === "proven" ? [] : [`It was tried ${when}`];
+  return { text: sentences[verdict], detail: [text, ...notes, ...tried, ...backup].join(". ") };
 }
 
 export interface ListedBackup extends Snapshot {

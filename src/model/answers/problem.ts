@@ -51,6 +51,7 @@ export type ProblemKind =
   | "replica"
   | "expiry"
   | "backup"
+  | "fork"
   | "receiver"
   | "old-swarm";
 

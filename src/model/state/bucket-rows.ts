@@ -6,7 +6,7 @@ import type { RowMeta } from "./row-meta.ts";
  * `order`.
  *
  * The *bucket* is the storage outside the cluster that has the backups. A *check* restores a backup as a
- * test.
+ * test. A *start check* also starts a compose project with the restored data, in a fork.
  */
 
 /** All that is needed to read and write a bucket. The recovery file has the same. */
@@ -46,6 +46,34 @@ export interface Bucket extends RowMeta, BucketAccess {
   readonly replacedAtMs?: number | null;
   /** An outage for which the bucket has not yet shown whether another cluster replaced this one. */
   readonly openOutage?: Outage | null;
+  /** Whether each compose project with backups gets a start check once a week. */
+  readonly startsWeekly?: boolean;
+  readonly startChecks?: readonly StartCheck[];
+}
+
+export interface StartCheck {
+  readonly project: string;
+  /** A user has requested a check that has not ended. */
+  readonly isRequested: boolean;
+  /** The last success, and the last result of each other verdict since then. The oldest comes first. */
+  readonly results: readonly StartResult[];
+}
+
+export interface StartResult {
+  /** `unproven`: the attempt says nothing about the backup, for example because the fork did not fit. */
+  readonly verdict: "proven" | "failed" | "unproven";
+  /** When the attempt ended. */
+  readonly atMs: number;
+  /** Including the download. */
+  readonly durationMs: number;
+  /** The time of the backup. 0 if the attempt did not get to use one. */
+  readonly backupAtMs: number;
+  /** What has worked, or why the backup is not proven. */
+  readonly text: string;
+  /** What the attempt did not cover, and the look-ups that the seal has refused. */
+  readonly notes: readonly string[];
+  /** The end of the log of the service that did not work. */
+  readonly log: readonly string[];
 }
 
 /** A time in which the cluster had no leader. */

@@ -2,11 +2,17 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { Asked } from "../../../control/access/powers.ts";
 import { sees, shownText } from "../../../control/access/sight.ts";
 import { ADMINS, ofAnyProject, ofCluster } from "../../../control/access/subjects.ts";
-import { askerOf, type OperationContext, submitInParts } from "../../../control/context.ts";
+import {
+  againIfStale,
+  askerOf,
+  type OperationContext,
+  submitInParts,
+} from "../../../control/context.ts";
 import { refuse } from "../../../control/core/errors.ts";
 import { clusterOf, nodeHostname } from "../../../control/core/lookup.ts";
 import { operation } from "../../../control/operation.ts";
 import type { None } from "../../../control/views.ts";
+import { isLimited } from "../../../model/access/projects.ts";
 import type { BackupView, BucketView } from "../../../model/answers/bucket-views.ts";
 import { askAll } from "../../../model/node/ask.ts";
 import { BACKUP_LABEL, OFF } from "../../../model/service/options/backup.ts";
@@ -19,6 +25,7 @@ import {
   CLUSTER_BACKUP,
 } from "../../../model/state/bucket-rows.ts";
 import type { Change } from "../../../model/state/change.ts";
+import { whyNotYet } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { backupOf, bucketOf, newGeneration } from "../../../model/volumes/backups.ts";
 import { newDueTimesReader } from "../../../orchestrator/due-times.ts";
@@ -28,6 +35,7 @@ import { checkAccess } from "../core/address.ts";
 import { bucketView, newBackup } from "../core/bucket-view.ts";
 import { unsavedData } from "../core/coverage.ts";
 import { writerOf } from "../core/receipts.ts";
+import { projectsWithBackups, requestStarts, startCheckViews } from "../core/start-checks.ts";
 import { unusedBackups } from "../core/unused.ts";
 
 /**
@@ -48,7 +56,14 @@ function status({ view, nowMs }: OperationContext): BucketView {
   if (bucket.address === "") return bucket;
   const planned = new Set(bucket.backups.map(({ name }) => name));
   const unused = unusedBackups(view).filter(({ name }) => !planned.has(name));
-  return { ...bucket, unsaved: unsavedData(view), ...(unused.length > 0 && { unused }) };
+  const startChecks = startCheckViews(view);
+  return {
+    ...bucket,
+    unsaved: unsavedData(view),
+    ...(unused.length > 0 && { unused }),
+    ...(bucketOf(view)?.startsWeekly && { startsWeekly: true }),
+    ...(startChecks.length > 0 && { startChecks }),
+  };
 }
 
 /** The status, reduced to what the caller may see. */
@@ -63,7 +78,24 @@ function shownStatus(asked: Asked, bucket: BucketView): BucketView {
     }));
   const unsaved = bucket.unsaved?.filter(({ service }) => sees(asked, service));
   const unused = bucket.unused?.filter(({ service }) => sees(asked, service));
-  return { ...bucket, backups, ...(unsaved && { unsaved }), ...(unused && { unused }) };
+  const startChecks = bucket.startChecks
+    ?.filter(({ project }) => sees(asked, project))
+    .map(check => ({
+      ...check,
+      results: check.results.map(result => ({
+        ...result,
+        text: shownText(asked, result.text),
+        // A log can have secrets, and only admins may run the check.
+        log: isLimited(asked.person) ? [] : result.log,
+      })),
+    }));
+  return {
+    ...bucket,
+    backups,
+    ...(unsaved && { unsaved }),
+    ...(unused && { unused }),
+    ...(startChecks && { startChecks }),
+  };
 }
 
 function deletions(view: StateView): readonly Change[] {
@@ -80,13 +112,22 @@ function ownWriter(view: StateView): number {
   return writerOf(bucketOf(view) ?? { createdAtMs: bucketWriter ?? createdAtMs });
 }
 
-/** Sets the bucket. Nothing is stored unless the leader can open it. */
+function requireForks(view: StateView): void {
+  const why = whyNotYet(view, "0.9");
+  if (why !== null) refuse(`projects cannot be started from their backups yet: ${why}`);
+}
+
+/**
+ * Sets the bucket. Nothing is stored unless the leader can open it. Without `startsWeekly`, that setting
+ * stays as it is.
+ */
 async function setBucket(
   ctx: OperationContext,
-  access: BucketAccess,
+  { startsWeekly, ...access }: BucketAccess & Pick<Bucket, "startsWeekly">,
 ): Promise<{ readonly unableNodes: number }> {
   const { view, signal } = ctx;
   checkAccess(access);
+  if (startsWeekly) requireForks(view);
   const { nodeId } = ctx.status();
   const isSame = (known: Bucket | undefined): boolean =>
     known?.address === access.address && known.password === access.password;
@@ -110,14 +151,19 @@ async function setBucket(
   }
   await ctx.exclusive(["bucket"], async () => {
     const { address, credentials, password } = access;
+    const weekly = (startsWeekly ?? bucketOf(view)?.startsWeekly) ? { startsWeekly: true } : {};
     if (isSame(bucketOf(view))) {
-      return ctx.submit([{ op: "patch", table: "bucket", id: BUCKET_ID, fields: { credentials } }]);
+      // Turning the checks off forgets their results: nothing else would end the failure of a project that
+      // cannot start in a fork.
+      const off = startsWeekly === false && { startsWeekly, startChecks: [] };
+      const fields = { credentials, ...weekly, ...off };
+      return ctx.submit([{ op: "patch", table: "bucket", id: BUCKET_ID, fields }]);
     }
     const writer = ownWriter(view);
     // If the last backup has another writer, backups start paused: this cluster then writes nothing to the
     // bucket until a user resumes them.
     const isPaused = last.writer !== undefined && last.writer !== writer;
-    const row = { id: BUCKET_ID, address, credentials, password, isPaused, writer };
+    const row = { id: BUCKET_ID, address, credentials, password, isPaused, writer, ...weekly };
     if (isPaused) {
       ctx.warn("the last backup in this bucket is from a drill, or from this cluster's original");
     } else {
@@ -232,6 +278,17 @@ async function requestCheck(ctx: OperationContext): Promise<readonly string[]> {
   return names;
 }
 
+/** Returns the projects to wait for. */
+async function requestStartChecks(ctx: OperationContext): Promise<readonly string[]> {
+  const { view } = ctx;
+  theBucket(view); // Throws if no bucket is set.
+  requireForks(view);
+  const projects = projectsWithBackups(view);
+  if (projects.length === 0) refuse("no compose project has a backup: see swarmd bucket status");
+  await againIfStale(() => ctx.submit([requestStarts(view, theBucket(view), projects)]));
+  return projects;
+}
+
 export const BUCKET_OPERATIONS = {
   /** The address, and the backups of each kept volume. Never the keys. */
   "bucket.status": operation({
@@ -263,6 +320,12 @@ export const BUCKET_OPERATIONS = {
   /** Returns the bucket's address and keys, for a new recovery file. */
   "bucket.keys": operation({ kind: "read", access: ADMINS, run: keys }),
   "bucket.check": operation({ kind: "write", repeatable: true, access: ADMINS, run: requestCheck }),
+  "bucket.checkStart": operation({
+    kind: "write",
+    repeatable: true,
+    access: ADMINS,
+    run: requestStartChecks,
+  }),
   /** Needs rights to the volume's whole group, because a backup pauses all services connected with it. */
   "bucket.backUp": operation({
     kind: "write",

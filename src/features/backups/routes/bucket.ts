@@ -1,6 +1,6 @@
 import { boolParam, countParam, textParam } from "../../../api/http/query.ts";
 import { type ApiRoute, operationRoutesOf, ownRoute, required } from "../../../api/route.ts";
-import { STRING, STRING_MAP, struct } from "../../../model/api/shape.ts";
+import { BOOL, STRING, STRING_MAP, struct } from "../../../model/api/shape.ts";
 import type { BucketAccess } from "../../../model/state/bucket-rows.ts";
 import type { BackupOperations } from "../operations.ts";
 
@@ -33,10 +33,14 @@ export const BUCKET_ROUTES = [
     method: "POST",
     pattern: "/swarmd/v1/bucket",
     operation: "bucket.set",
-    body: struct("bucket", ACCESS),
-    args: ({ body }) => accessOf(body),
+    body: struct("bucket", { ...ACCESS, StartsWeekly: BOOL }),
+    args: ({ body }) => ({
+      ...accessOf(body),
+      ...(body.StartsWeekly !== undefined && { startsWeekly: body.StartsWeekly }),
+    }),
     help:
       "Sets the bucket: `Address`, `Credentials` (variables for S3) and `Password`. " +
+      "`StartsWeekly` turns the weekly start of each compose project on or off. " +
       "`unableNodes` counts the nodes that cannot make backups, and the warnings name them.",
   }),
   operationRoute({
@@ -65,6 +69,14 @@ export const BUCKET_ROUTES = [
     pattern: "/swarmd/v1/bucket/check",
     operation: "bucket.check",
     help: "Requests a test restore of the newest backups. Returns their names.",
+  }),
+  operationRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/bucket/check-start",
+    operation: "bucket.checkStart",
+    help:
+      "Requests that each compose project is started from its newest backup, in a temporary fork. " +
+      "Returns their names. The bucket's `startChecks` has the results.",
   }),
   operationRoute({
     method: "POST",

@@ -15,6 +15,7 @@ import type { Standby } from "../../../model/state/standby-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { timeOfDay } from "../../../model/text/durations.ts";
 import { FAILURES_APART_MS, type IncidentJournal } from "../history/core/incident-journal.ts";
+import { isOfFork } from "./problems/forks.ts";
 
 /**
  * Turns changes of the state, and problems, into entries for the history of the last week
@@ -33,7 +34,7 @@ export function noteEvent(
   nowMs: number,
 ): void {
   const found = occurrenceOf(event, view);
-  if (found === null) return;
+  if (found === null || isOfFork(view, found.owner)) return;
   const { sinceMs = nowMs, untilMs = nowMs, ...rest } = found;
   journal.see(
     { detail: "", amount: 1, ...rest },
@@ -115,7 +116,8 @@ function ofUpdate(service: Service, view: StateView): Found | null {
 
 /** Records the removal of a service, so that the end of its problems does not look like a recovery. */
 function ofRemoval({ id, spec }: Service): Found | null {
-  if (readService(spec).oneOff !== null) return null;
+  const { oneOff, forkOf } = readService(spec);
+  if (oneOff !== null || forkOf !== null) return null;
   return {
     topic: `removal/${id}`,
     kind: "release",

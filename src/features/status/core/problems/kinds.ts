@@ -126,6 +126,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemKind, KindRules>> = {
   },
   // Long, because the next attempt may succeed.
   backup: { sendAfterMs: 5 * MS_PER_MINUTE, mayLast: endsWhenUnlisted },
+  fork: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   receiver: { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
   "old-swarm": { sendAfterMs: USUAL_DELAY_MS, mayLast: endsWhenUnlisted },
 };

@@ -11,6 +11,7 @@ import {
   unrestoredProblems,
   withRestore,
 } from "../../../backups/core/problems.ts";
+import { startProblems } from "../../../backups/core/start-checks.ts";
 import type { TrafficBySite } from "../../../edge/core/site-traffic.ts";
 import {
   releaseProblems,
@@ -30,6 +31,7 @@ import { pruneProblems } from "../../../volumes/core/prune-problems.ts";
 import { strayProblems } from "../../../volumes/core/stray-problems.ts";
 import { cloneProblems } from "./conditions.ts";
 import { type CertificateSpan, expiryProblems } from "./expiry.ts";
+import { forkProblems, isOfFork } from "./forks.ts";
 import { hostProblems, type ManagerHealth } from "./hosts.ts";
 import { http2Notes } from "./http2.ts";
 import { subprojectProblems } from "./keys.ts";
@@ -66,15 +68,18 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
     homesOf(view, name).some(({ nodeId }) => lacksOnlyDaemon(view.table("nodes").get(nodeId)));
   const restorable = backups.filter(({ name }) => !withStandby.has(name) && !mayRun(name));
   const hasLeader = facts.managers.some(({ leader }) => leader);
+  const isOutsideForks = ({ owner }: Problem): boolean => !isOfFork(view, owner);
   // Add advice to the problems of services: for a crash loop the release that may have caused it, and for
   // missing tasks the restore of their volumes.
-  const ofServices = serviceProblems(view, nowMs).map(problem => {
-    if (problem.kind === "crash-loop") return withSuspectedRelease(view, problem);
-    const isOwn = (volume: string): boolean =>
-      usersOf(view, volume).some(({ service }) => service.spec.Name === problem.owner);
-    return problem.kind === "tasks" ? withRestore(view, problem, restorable, isOwn) : problem;
-  });
-  return [
+  const ofServices = serviceProblems(view, nowMs)
+    .filter(isOutsideForks)
+    .map(problem => {
+      if (problem.kind === "crash-loop") return withSuspectedRelease(view, problem);
+      const isOwn = (volume: string): boolean =>
+        usersOf(view, volume).some(({ service }) => service.spec.Name === problem.owner);
+      return problem.kind === "tasks" ? withRestore(view, problem, restorable, isOwn) : problem;
+    });
+  const found = [
     ...replacedProblems(view),
     ...unrestoredProblems(view, restorable),
     ...hostProblems(view, { ...facts, backups: restorable }, ofServices),
@@ -100,10 +105,14 @@ export function problemsOf(view: StateView, facts: ProblemFacts): readonly Probl
       view,
       backups.filter(({ name, isLost }) => !(isLost && withStandby.has(name))),
     ),
+    ...startProblems(view, nowMs),
     ...http2Notes(view),
     ...subprojectProblems(view, nowMs),
     ...receiverProblems(view),
     ...oldSwarmProblems(view),
     ...expiryProblems(view, certificates, nowMs),
-  ].sort((a, b) => rankOf(a) - rankOf(b));
+  ];
+  return [...found.filter(isOutsideForks), ...forkProblems(view, nowMs)].sort(
+    (a, b) => rankOf(a) - rankOf(b),
+  );
 }
