@@ -10,6 +10,7 @@ import { Backups } from "../../features/backups/backups.ts";
 import { type SuccessionDeps, watchSuccession } from "../../features/backups/succession.ts";
 import { CertificateOrders } from "../../features/edge/acme/certificate-orders.ts";
 import { checkReachable } from "../../features/edge/acme/reachability.ts";
+import { runStartChecks } from "../../features/forks/check.ts";
 import { type ForkDeps, runForks } from "../../features/forks/duty.ts";
 import { prepareRollbacks } from "../../features/releases/ops/way-back.ts";
 import { watchSites } from "../../features/releases/sites/site-watch.ts";
@@ -184,6 +185,8 @@ export class LeaderDuties {
     // Fetches the images and creates the networks that automatic rollbacks need.
     group.start("rollbacks", inner => prepareRollbacks(volumes, inner));
     group.start("forks", inner => runForks({ ...volumes, context: this.#deps.context }, inner));
+    const checks = { ...volumes, context: this.#deps.context, logs: dispatcher.logs };
+    group.start("start checks", inner => runStartChecks(checks, inner));
     const incidents = new IncidentWatch({
       ...this.#deps,
       ...options,
