@@ -59,6 +59,10 @@ export interface ForkedVolume {
   /** The volume or directory of production. `forkedVolumeName` gives that of the copy. */
   readonly from: string;
   readonly bytes: number;
+  /** The node that had the present data when the fork was planned, or the backup in the bucket. */
+  readonly source:
+    | { readonly nodeId: string }
+    | { readonly snapshot: string; readonly length: number };
 }
 
 /** The fork to which an object with these labels belongs. */
