@@ -15,7 +15,6 @@ import {
 import { type Change, isStale } from "../../model/state/change.ts";
 import { currentNumber } from "../../model/state/releases.ts";
 import { backupOf, bucketOf, isCopyInUse } from "../../model/volumes/backups.ts";
-import { isDirectory } from "../../model/volumes/directories.ts";
 import { whyHeld } from "../../model/volumes/holds.ts";
 import { hostOf } from "../../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -25,16 +24,11 @@ import { NodeJobs } from "../volumes/node-jobs.ts";
 import type { MoverDeps } from "../volumes/open-move.ts";
 import type { Catalog } from "./catalog.ts";
 import type { ClusterBackup } from "./cluster-backup.ts";
-import {
-  PROJECT_VOLUMES_MAX,
-  pathsInside,
-  projectOf,
-  sampleBytes,
-  volumesBinding,
-} from "./core/coverage.ts";
+import { copiedSource } from "./core/copied-source.ts";
+import { PROJECT_VOLUMES_MAX, projectOf, sampleBytes } from "./core/coverage.ts";
 import { leftOutAfter } from "./core/left-out.ts";
 import { neededCopy } from "./core/needed-copies.ts";
-import { backupPolicyOf, commandsBefore } from "./core/policy.ts";
+import { backupPolicyOf, commandsBefore, pauseLimitOf } from "./core/policy.ts";
 import { projectRecord } from "./core/project-record.ts";
 import { pinnedBackups, restorableOf } from "./core/projects.ts";
 import { writerOf } from "./core/receipts.ts";
@@ -239,20 +233,14 @@ export class BackupRun {
       return { pauseMs: 0, bytes: [bytes], order };
     }
     const volumes = this.#rows.map(({ id: name, generation }) => {
-      const bound = isDirectory(name) && {
-        boundBy: volumesBinding(store.view, name),
-        inner: pathsInside(store.view, name),
-      };
-      return { name, generation, repository: resticRepository(bucket, name), ...bound };
+      const repository = resticRepository(bucket, name);
+      return { ...copiedSource(store.view, name), generation, repository };
     });
-    const pauseLimitMs = Math.max(
-      ...names.map(name => backupPolicyOf(store.view, name).pauseLimitMs),
-    );
     const job = {
       action: "backup",
       volumes,
       before: [],
-      pauseLimitMs,
+      pauseLimitMs: pauseLimitOf(store.view, names),
       writer: writerOf(bucket),
     } as const;
     await this.#sendEarlierCopies(

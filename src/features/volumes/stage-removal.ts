@@ -1,6 +1,7 @@
 import { sleep } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { MS_PER_MINUTE } from "../../base/units.ts";
+import { stageOfFork } from "../../model/forks/own-volumes.ts";
 import { askAll } from "../../model/node/ask.ts";
 import type { VolumeMove } from "../../model/state/volume-rows.ts";
 import { isUnderWay } from "../../model/volumes/moves.ts";
@@ -53,10 +54,12 @@ export async function sweepStages(deps: MoverDeps, signal: AbortSignal): Promise
     const moves = store.view.table("moves").unordered().filter(isUnderWay);
     const nodes = store.view.table("nodes").unordered();
     const ready = nodes.filter(({ status }) => status.state === "ready").map(({ id }) => id);
+    const forks = store.view.table("forks").unordered();
+    const ofForks = forks.filter(({ state }) => state === "copying").map(stageOfFork);
     const question = (nodeId: string) =>
       ({
         kind: "keep-stages",
-        ids: moves.filter(({ toId }) => toId === nodeId).map(({ id }) => id),
+        ids: [...moves.filter(({ toId }) => toId === nodeId).map(({ id }) => id), ...ofForks],
       }) as const;
     await askAll(carrier, ready, question, signal);
   }

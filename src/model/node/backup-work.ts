@@ -28,16 +28,18 @@ export interface VolumeInBucket {
   readonly repository: Repository;
 }
 
-export interface BackupJob {
-  readonly action: "backup";
-  /** The volumes, which are all copied at the same instant. For `generation`, see `Snapshot`. */
-  readonly volumes: readonly (VolumeInBucket & {
-    readonly generation: number;
-    /** For a directory: the volumes through which services mount it, according to their specs. */
-    readonly boundBy?: readonly string[];
-    /** For a directory: the mounted paths below it, whose data its backup must have. */
-    readonly inner?: readonly string[];
-  })[];
+/** A volume or a directory that a job copies. */
+export interface CopiedSource {
+  readonly name: string;
+  /** For a directory: the volumes through which services mount it, according to their specs. */
+  readonly boundBy?: readonly string[];
+  /** For a directory: the mounted paths below it, whose data its copy must have. */
+  readonly inner?: readonly string[];
+}
+
+/** A job that copies volumes at the same instant. */
+export interface MomentJob {
+  readonly volumes: readonly CopiedSource[];
   /** The commands to run in containers before the copy, such as a database dump. */
   readonly before: readonly {
     readonly service: string;
@@ -46,6 +48,19 @@ export interface BackupJob {
   }[];
   /** The longest time for which containers may be paused. 0: they are not paused. */
   readonly pauseLimitMs: number;
+}
+
+/** Fills the stage of each name `as`, in place of a shadow copy. It follows the leader's cues like a part. */
+export interface StageCopyJob extends MomentJob {
+  readonly action: "copy-to-stages";
+  readonly stageId: string;
+  readonly volumes: readonly (CopiedSource & { readonly as: string })[];
+}
+
+export interface BackupJob extends MomentJob {
+  readonly action: "backup";
+  /** For `generation`, see `Snapshot`. */
+  readonly volumes: readonly (CopiedSource & VolumeInBucket & { readonly generation: number })[];
   /** Identifies this cluster in the snapshot (`Snapshot.writer`). */
   readonly writer: number;
   /** Set if the job is one part of a project's backup, and waits for the leader's cues. */
@@ -108,6 +123,7 @@ export interface BackupPart extends Pick<Snapshot, "bytes" | "length"> {
 
 export type BucketJob =
   | BackupJob
+  | StageCopyJob
   /**
    * Fills each volume's stage (a hidden volume for new data) from a snapshot. With `copyOf` or `heldAtMs`,
    * the data comes from another volume or from the node's local copy instead.
@@ -115,6 +131,8 @@ export type BucketJob =
   | {
       readonly action: "restore";
       readonly stageId: string;
+      /** Set if the restore must prove that the bucket alone is enough. */
+      readonly skipsCache?: boolean;
       readonly volumes: readonly (VolumeInBucket &
         Pick<BackupPart, "snapshot" | "length"> & {
           readonly copyOf?: string | undefined;
@@ -143,6 +161,8 @@ export const decodeBackupResult = json.object({
   bytes: json.list(BACKED_UP_AT_ONCE, json.count()),
   /** The time of the data. Absent if the job has found no held copy to upload. */
   atMs: json.optional(json.time),
+  /** For a copy to stages: set if all parts were paused at once. */
+  isTogether: json.flag,
 });
 
 /** One backup in a repository. */

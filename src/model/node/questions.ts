@@ -146,7 +146,12 @@ const KINDS = {
     decode: json.object({ stampMs: json.count() }),
   }),
   /** Describes volumes. Sizes that take longer than `waitMs` are left out; with 0, none is measured. */
-  "measure-volumes": kind<{ readonly names: readonly string[]; readonly waitMs: number }>()({
+  "measure-volumes": kind<{
+    readonly names: readonly string[];
+    readonly waitMs: number;
+    /** Asks also for volumes with the labels of this fork, as many as fit into the answer. */
+    readonly ofFork?: string;
+  }>()({
     timeoutMs: 15_000,
     decode: decodeVolumeReport,
   }),

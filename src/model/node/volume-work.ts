@@ -97,6 +97,8 @@ export type CopyJob = { readonly id: string; readonly name: string } & (
       readonly flushedAtMs: number | null;
       readonly pooled?: PooledStage | undefined;
     }
+  /** Sends a complete stage, like `send`. */
+  | { readonly action: "send-stage"; readonly stageId: string }
   /** Sends the volume's files as an archive. `import` receives such an archive into a stage. */
   | { readonly action: "export" }
   /** Downloads files of a backup into the stage, and sends them from there like `export`. */

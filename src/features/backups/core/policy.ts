@@ -67,6 +67,11 @@ export function backupPolicyOf(view: StateView, name: string): BackupPolicy {
   };
 }
 
+/** The longest pause for sources that are copied together. 0: they are not paused. */
+export function pauseLimitOf(view: StateView, names: readonly string[]): number {
+  return Math.max(...names.map(name => backupPolicyOf(view, name).pauseLimitMs));
+}
+
 export function isBackedUp(view: StateView, name: string): boolean {
   return backupPolicyOf(view, name).schedules.length > 0;
 }

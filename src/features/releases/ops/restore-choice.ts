@@ -13,6 +13,7 @@ import type {
   ReplacedVolume,
 } from "../../../model/state/release-rows.ts";
 import { currentOf, isDown, releasesOf, savedData } from "../../../model/state/releases.ts";
+import type { StateView } from "../../../model/state/view.ts";
 import { composeCommand, undoCommand } from "../../../model/text/compose-commands.ts";
 import { duration } from "../../../model/text/durations.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
@@ -105,10 +106,7 @@ export async function chooseByTime(
   const histories = await historiesOf(ctx, only ?? requireProjectVolumes(ctx.view, stack));
   const backups = projectBackups(histories);
   const backup = backupAt(backups, atMs);
-  if (backup === undefined) {
-    const when = atMs === null ? "yet" : "from that time or earlier";
-    throw new SwarmError("not_found", `project ${stack} has no backup ${when}: ${seeList(stack)}`);
-  }
+  if (backup === undefined) throw noBackup(stack, atMs);
   const warnings =
     atMs !== null
       ? []
@@ -141,18 +139,46 @@ export async function chooseByTime(
   return { ...choice, question: lines.join("\n") };
 }
 
+/** The last backup until `atMs`, or with null the newest, and a release with its code if one is kept. */
+export async function chooseWithRelease(
+  ctx: OperationContext,
+  stack: string,
+  atMs: number | null,
+): Promise<{ readonly backup: Listed; readonly release: Release | undefined }> {
+  const { view } = ctx;
+  const releases = releasesOf(view, stack);
+  const present = requireProjectVolumes(view, stack);
+  const former = releases
+    .flatMap(release => formerSources(view, release))
+    .filter(name => backupOf(view, name)?.last);
+  const histories = await historiesOf(ctx, [...new Set([...present, ...former])]);
+  const backup = backupAt(projectBackups(histories), atMs);
+  if (backup === undefined) throw noBackup(stack, atMs);
+  await checkWhole(ctx, stack, backup);
+  return { backup, release: releaseOfBackup(releases, backup) };
+}
+
+function noBackup(stack: string, atMs: number | null): SwarmError {
+  const when = atMs === null ? "yet" : "from that time or earlier";
+  return new SwarmError("not_found", `project ${stack} has no backup ${when}: ${seeList(stack)}`);
+}
+
 function seeList(stack: string): string {
   return `see ${composeCommand(stack, "backup --list")}`;
 }
 
-async function fromBucket(ctx: OperationContext, stack: string, backup: Listed): Promise<Choice> {
-  const { atMs, isOneMoment, volumes } = backup;
-  for (const volume of volumes) {
+async function checkWhole(ctx: OperationContext, stack: string, backup: Listed): Promise<void> {
+  for (const volume of backup.volumes) {
     if (!(await isWhole(ctx, volume)))
       refusePlainly(
         `that backup of ${volume.name} lacks files. Choose another one: ${seeList(stack)}`,
       );
   }
+}
+
+async function fromBucket(ctx: OperationContext, stack: string, backup: Listed): Promise<Choice> {
+  const { atMs, isOneMoment, volumes } = backup;
+  await checkWhole(ctx, stack, backup);
   return { atMs, isOneMoment, sources: volumes, history: recordOf(volumes)?.history, notes: [] };
 }
 
@@ -167,6 +193,13 @@ function backupCode(releases: readonly Release[], backup: Listed): string | unde
   return release && releaseCode(releases, release);
 }
 
+/** The backup's own release, or else the last one with the same code. */
+function releaseOfBackup(releases: readonly Release[], backup: Listed): Release | undefined {
+  const code = backupCode(releases, backup);
+  const alike = releases.filter(release => releaseCode(releases, release) === code);
+  return alike.find(({ number }) => number === backup.release) ?? alike.at(-1);
+}
+
 /** Warns if the backup was made while other code ran than the services have now. */
 function releaseNotes(releases: readonly Release[], backup: Listed): readonly string[] {
   const current = currentOf(releases);
@@ -175,8 +208,7 @@ function releaseNotes(releases: readonly Release[], backup: Listed): readonly st
   const stays = `The services stay at release ${current.number}`;
   if (backup.release === 0) return [`${stays}. This backup does not say which release it is from.`];
   if (code === undefined) return [`${stays}, but this backup may be from other code.`];
-  const alike = releases.filter(release => releaseCode(releases, release) === code);
-  const own = alike.find(({ number }) => number === backup.release) ?? alike.at(-1);
+  const own = releaseOfBackup(releases, backup);
   const both = own
     ? ` To return to its services too: ${undoCommand(own.stack, own.number, backup.atMs)}`
     : "";
@@ -228,17 +260,20 @@ export async function chooseByRelease(
   throw new SwarmError("not_found", `${problem}: ${seeList(stack)}`);
 }
 
+/** The release's volumes that no service mounts any more, and its directories that have backups. */
+function formerSources(view: StateView, { services }: Release): readonly string[] {
+  const volumes = services.flatMap(keptVolumesOf).filter(name => usersOf(view, name).length === 0);
+  const directories = services
+    .flatMap(directoriesWrittenBy)
+    .filter(name => backupOf(view, name)?.last && isBackedUp(view, name));
+  return [...volumes, ...directories];
+}
+
 /** The project's backups from the target's code, including volumes that only the target mounts. */
 async function backupsWithCode(ctx: OperationContext, target: Release): Promise<readonly Listed[]> {
   const { view } = ctx;
   const releases = releasesOf(view, target.stack);
-  const former = target.services
-    .flatMap(keptVolumesOf)
-    .filter(name => usersOf(view, name).length === 0);
-  const directories = target.services
-    .flatMap(directoriesWrittenBy)
-    .filter(name => backupOf(view, name)?.last && isBackedUp(view, name));
-  const names = [...new Set([...restorableOf(view, target.stack), ...former, ...directories])];
+  const names = [...new Set([...restorableOf(view, target.stack), ...formerSources(view, target)])];
   if (names.length > PROJECT_VOLUMES_MAX) return [];
   const code = releaseCode(releases, target);
   return projectBackups(await historiesOf(ctx, names)).filter(

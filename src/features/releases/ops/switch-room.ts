@@ -36,7 +36,7 @@ export async function lackOfRoom(
 }
 
 /** One list for the service, and one for each of its companions, which are copied with it. */
-function runningTasks(view: StateView, name: string): readonly (readonly Task[])[] {
+export function runningTasks(view: StateView, name: string): readonly (readonly Task[])[] {
   const service = view.serviceByName(name);
   if (service === undefined) return [];
   return [service, ...view.companionsOf(name)].map(({ id }) =>
@@ -55,12 +55,21 @@ function lackOn(node: Node, tasks: readonly Task[], usage: NodeUsage | undefined
   if (usage === undefined || measured.length < ids.size)
     return `${host} does not say whether it has memory for old and new tasks side by side`;
   const used = measured.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0);
-  const needed = used * GROWTH + RESERVE_BYTES;
-  const total = node.description?.resources.memoryBytes ?? 0;
-  const available = Math.max(0, total - usage.host.memoryBytes);
-  if (needed <= available) return null;
+  const shortage = memoryShortage(node, usage.host.memoryBytes, used);
   return (
-    `${host} has ${bytes(available)} of memory available, ` +
-    `and old and new tasks side by side need ${bytes(needed)} more`
+    shortage &&
+    `${host} has ${bytes(shortage.available)} of memory available, ` +
+      `and old and new tasks side by side need ${bytes(shortage.needed)} more`
   );
+}
+
+/** Null if a host that uses `hostBytes` has memory for further tasks of `taskBytes`, with a margin. */
+export function memoryShortage(
+  node: Node,
+  hostBytes: number,
+  taskBytes: number,
+): { readonly available: number; readonly needed: number } | null {
+  const needed = taskBytes * GROWTH + RESERVE_BYTES;
+  const available = Math.max(0, (node.description?.resources.memoryBytes ?? 0) - hostBytes);
+  return needed <= available ? null : { available, needed };
 }

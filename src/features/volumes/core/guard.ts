@@ -1,4 +1,5 @@
 import { replicaName } from "../../../model/answers/slot-views.ts";
+import { type ForkNames, isVolumeOfFork } from "../../../model/forks/own-volumes.ts";
 import type { Permitted } from "../../../model/node/permitted.ts";
 import type { MeasuredVolume } from "../../../model/node/volume-work.ts";
 import { type Change, patchOf } from "../../../model/state/change.ts";
@@ -43,10 +44,12 @@ import {
 export type Request = {
   readonly nodeId: string;
   readonly name: string;
-  /** What the node has reported about the copy. Absent if it has none, and for a removal. */
+  /** What the node has reported about the copy. Absent if it has none, and for a user's removal. */
   readonly found?: MeasuredVolume | undefined;
   /** The move that makes the request, if it has already started. */
   readonly moveId?: string;
+  /** The fork that makes the request. */
+  readonly fork?: ForkNames;
 } & (
   | { readonly action: "remove" }
   | { readonly action: "overwrite"; readonly fromId: string }
@@ -64,6 +67,7 @@ export interface Permit {
 type Objection = (view: StateView, request: Request) => string | null;
 
 const OBJECTIONS: readonly Objection[] = [
+  foreignToFork,
   usedByService,
   beingMoved,
   sourceLost,
@@ -137,6 +141,16 @@ export function isReplaceable(
   const record = recordOn(view, toId, copy.name);
   if (copy.obstacle !== "" || (record !== undefined && isHome(record))) return false;
   return copy.isEmpty || (lineage !== null && lineageOn(view, toId, copy.name) === lineage);
+}
+
+/** A fork destroys data that no user has named, so the copy's labels must prove that it is the fork's. */
+function foreignToFork(
+  view: StateView,
+  { action, nodeId, name, found, fork }: Request,
+): string | null {
+  if (fork === undefined) return null;
+  if (found === undefined ? action !== "remove" : isVolumeOfFork(fork, found)) return null;
+  return `volume ${name} on node ${hostOf(view, nodeId)} does not belong to fork ${fork.id}`;
 }
 
 /** Objects to removing a copy that a service uses. Moves are exempt, because they stop the tasks. */
