@@ -154,7 +154,7 @@ export function hasPlugin(description: NodeDescription | null, wanted: PluginDem
 }
 
 /** Whether the node matches one of the keys, such as "linux/amd64". An empty part matches any value. */
-export export function fitsAny(
+export function fitsAny(
   description: NodeDescription | null,
   platforms: ReadonlySet<string>,
 ): boolean {
