@@ -91,12 +91,26 @@ export function addComposeCommands(program: Command, context: CliContext): void 
   });
   addDeployFlags(accepted(addStopFlags(group.command("up")), "--no-color", "--quiet-build"))
     .description("Build, send and deploy the project, and wait until it runs")
+    .option(
+      "--allow <host:port>",
+      "let the rehearsal reach this destination, repeatable",
+      collect,
+      [],
+    )
     .option("-d, --detach", "wait only until the new containers have started")
     .option("--no-deps", "do not deploy the services on which the named ones depend")
     .option("--no-start", "build and send the images and files, but deploy nothing")
+    .addOption(
+      new Option(
+        "--rehearse",
+        "first try the release in a sealed copy with the present data; with --dry-run, only that",
+      ).conflicts(["start", "recreate"]),
+    )
     .option("--wait", "wait until the services are ready, also with -d")
     .addOption(waitTimeoutFlag())
     .action(async (services: string[], flags: DeployFlags) => {
+      if (flags.allow?.length && flags.rehearse !== true)
+        throw new CliError("--allow needs --rehearse", EXIT_USAGE);
       let named = project();
       const onRelease = (projectName: string, release: number): Promise<void> => {
         named = { ...named, projectName };

@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { resolve } from "node:path";
-import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
+import type { DeployOutcome, ReleaseView } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { shellWord } from "../../src/model/text/shell-words.ts";
@@ -9,6 +9,7 @@ import { CliError } from "../errors.ts";
 import type { ApiNode } from "../types.ts";
 import type { Project } from "./core/project.ts";
 import type { Translation } from "./core/translate.ts";
+import { statusOf } from "./open.ts";
 
 /** What `swarmd compose up` needs before it can deploy. */
 
@@ -78,4 +79,18 @@ export function refuseMissingMain(
         `${name} needs the network of ${main}, which is not deployed: leave out --no-deps`,
       );
   }
+}
+
+/** A rehearsal says nothing about a project that has got another release, or was rolled back, since `last`. */
+export async function refuseOtherRelease(
+  context: CliContext,
+  name: string,
+  last: ReleaseView | null,
+): Promise<void> {
+  const { release } = await statusOf(context, name);
+  if (release?.number === last?.number && release?.returnsTo === last?.returnsTo) return;
+  throw new CliError(
+    `${name} has got another release meanwhile, so this command has deployed nothing. Run it again, ` +
+      `or see: swarmd stack history ${name}`,
+  );
 }

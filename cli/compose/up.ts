@@ -1,6 +1,6 @@
 import type { Harm } from "../../src/model/answers/harm.ts";
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
-import type { DeployOutcome } from "../../src/model/answers/stack-views.ts";
+import type { DeployOutcome, ReleaseView } from "../../src/model/answers/stack-views.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { inputsToRecord } from "../../src/model/harms/inputs.ts";
 import { lostHosts } from "../../src/model/harms/lost-hosts.ts";
@@ -45,15 +45,16 @@ import { recreate, untilStopped } from "./lifecycle.ts";
 import { copyDirectories, stopWriters } from "./move-in.ts";
 import { openProject, type ProjectFlags, sharesWithOriginal, statusOf } from "./open.ts";
 import { type PreparedProject, type PrepareFlags, prepare, withAuth } from "./prepare.ts";
+import { needsRehearsal, type RehearseFlags, rehearse } from "./rehearse.ts";
 import { readPaths } from "./remember.ts";
 import { noteReset, resetVolumes } from "./reset.ts";
 import { removesOrphans, shortNames } from "./selection.ts";
 import { unkeptVolumes } from "./unkept-volumes.ts";
-import { checkNetworks, importAdvice, refuseMissingMain } from "./up-checks.ts";
+import { checkNetworks, importAdvice, refuseMissingMain, refuseOtherRelease } from "./up-checks.ts";
 
 const SENDING = "the images and files must be sent";
 
-export interface UpFlags extends PrepareFlags, StopFlags, ConsentFlags {
+export interface UpFlags extends PrepareFlags, StopFlags, ConsentFlags, RehearseFlags {
   /** False with `--no-deps`. */
   readonly deps?: boolean;
   /** False with `--no-start`. */
@@ -81,6 +82,8 @@ interface Draft extends PreparedProject {
   /** The services that the user has named. */
   readonly named: readonly string[];
   readonly deployed: readonly NamedSpec[];
+  /** The newest release when the command began. */
+  readonly lastRelease: ReleaseView | null;
   /** The full names of the services in the file, and of those that go. */
   readonly known: readonly string[];
   /** The deployed services that are not in the file: those that stay, and those that go. */
@@ -130,9 +133,13 @@ export async function up(
       flags.onlyCreates ? await unstarted(context, draft, flags) : draft,
       flags,
     );
-    if (flags.dryRun === true) return;
+    const planned = { ...plan, production: plan.project.name };
+    const rehearses = flags.rehearse === true && (await needsRehearsal(context, planned, flags));
+    if (flags.dryRun === true && !rehearses) return;
     if (flags.start === false) return sendAhead(context, plan, flags);
     const request = await send(context, plan, flags);
+    if (rehearses) await rehearse(context, planned, await bodyOf(context, plan, request), flags);
+    if (flags.dryRun === true) return;
     const deployment = await deploy(context, plan, request, flags);
     await (flags.onlyCreates
       ? untilCreated(context, plan, flags)
@@ -161,7 +168,7 @@ async function prepareDraft(
     throw new CliError(`project ${name} has no service without a profile: add --profile`);
   }
   readProjectAhead(context, name, () => [readPaths(context, name)]);
-  const { specs: deployed, files: recorded } = await statusOf(context, name);
+  const { specs: deployed, files: recorded, release: lastRelease } = await statusOf(context, name);
   const { harms, files } = compareFiles(project, projectFlags, recorded);
   if (flags.dryRun !== true) refuseHarms(harms);
   const names = deployed.map(({ Name }) => Name);
@@ -177,7 +184,7 @@ async function prepareDraft(
     : [others, []];
   const known = [...inFile, ...removed];
   const shares = await sharesWithOriginal(context, projectFlags, project);
-  const record = { provenance, files, harms };
+  const record = { provenance, files, harms, lastRelease };
   return { ...prepared, ...record, project, named, deployed, known, orphans, removed, shares };
 }
 
@@ -317,7 +324,8 @@ async function send(context: CliContext, plan: Plan, flags: UpFlags): Promise<St
     directories.length === 0
       ? plan
       : await prepare(context, project, deployed, { ...flags, quiet: true });
-  if (outcome.canPrepareBackup && flags.backup !== false)
+  // Until its rehearsal has passed, a release leaves no trace in production.
+  if (outcome.canPrepareBackup && flags.backup !== false && flags.rehearse !== true)
     await prepareBackup(context, project.name);
   const { request } = await final.send();
   if (!plan.isOneHost) await spreadSentImages(context, request.Services ?? [], deployed);
@@ -352,6 +360,7 @@ async function deploy(
   const before = flags.forceRecreate ? await reportsBefore(context, { stack: name }) : NO_REPORTS;
   const changed = (plan.outcome.steps ?? []).flatMap(step => (step.before ? step.name : []));
   const submitAfter = async (backup: number): Promise<Omit<Deployment, "before">> => {
+    if (flags.rehearse === true) await refuseOtherRelease(context, name, plan.lastRelease);
     await giveGrace(context, name, changed, flags);
     const asked = backup === 0 ? query : { ...query, backup };
     return { ...(await submit(context, plan, request, asked)), moment: backup };
@@ -402,16 +411,26 @@ async function wait(
 
 async function submit(
   context: CliContext,
-  { project: { name }, removed, known, held, reorders = new Map() }: Draft,
+  draft: Draft,
   request: StackRequest,
   query: DeployQuery,
 ): Promise<DeployOutcome> {
+  const input = {
+    params: { name: draft.project.name },
+    query,
+    body: await bodyOf(context, draft, request),
+  };
+  return context.client().own("POST /swarmd/v1/stacks/{name}/deploy", input);
+}
+
+function bodyOf(
+  context: CliContext,
+  { removed, known, held, reorders = new Map() }: Draft,
+  request: StackRequest,
+): Promise<StackRequest> {
   const ordered = withReorders(request, reorders);
   const wanted = held === undefined ? ordered : withHeld(ordered, held);
-  const body = await withAuth(context, { ...wanted, Remove: removed, Known: known });
-  return context
-    .client()
-    .own("POST /swarmd/v1/stacks/{name}/deploy", { params: { name }, query, body });
+  return withAuth(context, { ...wanted, Remove: removed, Known: known });
 }
 
 /** As if the file had these numbers, so that the same checks apply. */

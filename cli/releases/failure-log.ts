@@ -36,7 +36,7 @@ export function taskToBlame<T extends Pick<ApiTask, "CreatedAt" | "Status">>(
 export function lastLines(
   context: CliContext,
   service: string,
-  { atMs }: ReleaseView,
+  { atMs }: Pick<ReleaseView, "atMs">,
 ): Promise<readonly string[]> {
   return excerptOf(context, async signal => {
     const tasks = await tasksOf(context, service);

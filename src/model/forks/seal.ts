@@ -107,7 +107,7 @@ export function sealRequest(
 }
 
 /** The services that could escape, with their companions and hooks. */
-function leftOutOf(specs: readonly NamedSpec[]): readonly LeftOut[] {
+export function leftOutOf(specs: readonly NamedSpec[]): readonly LeftOut[] {
   const reasons = new Map(specs.map(spec => [spec.Name, whyEscapes(spec)]));
   return specs.flatMap(spec => {
     const { labels, preStartOf } = readService(spec);
