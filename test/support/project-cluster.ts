@@ -136,8 +136,8 @@ export class ProjectCluster extends SimCluster {
     });
   }
 
-  async call<K extends OperationName>(op: K, args: OperationArgs<K>): Promise<OperationResult<K>> {
-    const ctx = {
+  context(): OperationContext {
+    return {
       view: this.store.view,
       nowMs: this.clock.nowMs(),
       person: this.person,
@@ -159,6 +159,10 @@ export class ProjectCluster extends SimCluster {
       },
       exclusive: (_locks, work) => work(),
     } as Partial<OperationContext> as OperationContext;
+  }
+
+  async call<K extends OperationName>(op: K, args: OperationArgs<K>): Promise<OperationResult<K>> {
+    const ctx = this.context();
     const { access, run } = OPERATIONS[op];
     return run(ctx, checkOperation(ctx, access, args));
   }

@@ -1,6 +1,5 @@
 import { MS_PER_S } from "../../base/units.ts";
 import { type OperationContext, submitInParts } from "../../control/context.ts";
-import { nodeHostname } from "../../control/core/lookup.ts";
 import { NETWORK_OPERATIONS } from "../../control/ops/networks/networks.ts";
 import { removalOf } from "../../control/ops/services/services.ts";
 import { type Fork, SITE_USERS } from "../../model/forks/fork.ts";
@@ -25,11 +24,8 @@ function servicesOf(view: StateView, name: string): readonly Service[] {
     .filter(({ spec }) => stackOf(spec.Labels) === name);
 }
 
-/**
- * Removes the fork's services, releases, secrets, configs and networks. Returns what the removal of its
- * data still has to wait for, or null.
- */
-export async function clearObjects(ctx: OperationContext, fork: Fork): Promise<string | null> {
+/** Removes the fork's services, releases, secrets, configs and networks. False while its tasks still run. */
+export async function clearObjects(ctx: OperationContext, fork: Fork): Promise<boolean> {
   const { view } = ctx;
   const { id: name } = fork;
   await ctx.exclusive([`stack/${name}`], async () => {
@@ -44,13 +40,9 @@ export async function clearObjects(ctx: OperationContext, fork: Fork): Promise<s
     for (const { id: ref } of networksOf(view, name))
       await NETWORK_OPERATIONS["network.remove"].run(ctx, { ref });
   });
-  const nodeId = fork.former?.nodeId ?? fork.nodeId;
-  const node = nodeHostname(view, nodeId);
-  if (view.table("nodes").get(nodeId)?.status.state === "down")
-    return `${node} has its data, and is down. If it is permanently lost: swarmd node rm --force ${node}`;
   const hasStopped = (): boolean => servicesOf(view, name).length === 0;
   await ctx.waitFor(["services"], hasStopped, STOP_WAIT_MS);
-  return hasStopped() ? null : `its tasks on ${node} have not stopped`;
+  return hasStopped();
 }
 
 function objectRemovals(view: StateView, { id: name, state, host }: Fork): readonly Change[] {

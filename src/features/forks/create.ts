@@ -4,7 +4,6 @@ import { refusePlainly } from "../../control/core/errors.ts";
 import { objectNamed, revise } from "../../control/core/services/versions.ts";
 import type { ForkPlan, ForkRequest } from "../../model/answers/fork-views.ts";
 import { parseDestination } from "../../model/forks/allowed.ts";
-import { whyEscapes } from "../../model/forks/escapes.ts";
 import { FORK_LEASE_MS, type Fork, SITE_USERS } from "../../model/forks/fork.ts";
 import { hostName } from "../../model/service/options/host-names.ts";
 import type { Change } from "../../model/state/change.ts";
@@ -21,6 +20,7 @@ import {
   checkProduction,
   checkRefresh,
   checkRights,
+  checkServices,
 } from "./refusals.ts";
 
 /** The operation behind `swarmd compose fork`. It only writes the row, and duty.ts does the work. */
@@ -48,7 +48,7 @@ type NewFork = Omit<Fork, "version" | "createdAtMs" | "updatedAtMs">;
 export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<ForkPlan> {
   const { view } = ctx;
   const { name, request, isCheck = false } = args;
-  const { Of: of = "", AtMs: atMs = null, Node: node = "" } = request;
+  const { Of: of = "", AtMs: atMs = null } = request;
   const isOfBackup = isCheck || atMs !== null;
   const stored = (): Fork | undefined => view.table("forks").get(name);
   const made = stored();
@@ -59,12 +59,13 @@ export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<
   const isSettled = (): boolean => releasesOf(view, of).at(-1)?.state !== "deploying";
   if (!isOfBackup && !isSettled()) await ctx.waitFor(["releases"], isSettled, RELEASE_WAIT_MS);
   checkProduction(view, of, isOfBackup);
+  if (made !== undefined) checkRefresh(view, made);
+  const node = request.Node ?? view.table("nodes").get(made?.nodeId ?? "")?.id ?? "";
   const { notes, ...copy } = await planCopy(ctx, { of, name, atMs, node, isFromBucket: isCheck });
   const attempt = async (): Promise<ForkPlan> => {
     checkName(view, name, of);
     if (settings.host !== "") checkHostIsFree(view, name, settings.host);
     const earlier = stored();
-    if (earlier !== undefined) checkRefresh(view, earlier);
     const row: NewFork = {
       ...copy,
       ...settings,
@@ -75,17 +76,11 @@ export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<
       isOfBackup,
       state: earlier ? "clearing" : "copying",
       message: "",
-      former: earlier
-        ? (earlier.former ?? { nodeId: earlier.nodeId, volumes: earlier.volumes })
-        : null,
       expiresAtMs: settings.purpose === "staging" ? 0 : ctx.nowMs + FORK_LEASE_MS,
     };
     const specs = sourceOf(view, row).services.map(({ spec }) => spec);
-    checkRights(
-      ctx,
-      row,
-      specs.filter(spec => whyEscapes(spec) === null),
-    );
+    checkRights(ctx, row, specs);
+    checkServices(of, specs, Boolean(request.Host));
     const keepsPassword =
       row.host !== "" &&
       row.host === earlier?.host &&
@@ -143,16 +138,12 @@ function planOf(
   fork: Omit<Fork, "version" | "updatedAtMs">,
   notes: readonly string[],
 ): ForkPlan {
-  const leftOut = sourceOf(view, fork).services.flatMap(({ spec }) => {
-    const why = whyEscapes(spec);
-    return why === null ? [] : { service: spec.Name, why };
-  });
   const users = objectNamed(view, "secrets", scoped(fork.id, SITE_USERS));
   const hasNewLogin = users?.spec.Data === loginData(args);
   return {
     fork: forkView(view, fork),
     isRefresh: args.request.Refreshes === true,
-    leftOut,
+    leftOut: sourceOf(view, fork).leftOut,
     notes,
     keepsPassword: fork.host !== "" && !hasNewLogin,
     ...(hasNewLogin && { login: `${SITE_USER}:${args.password}` }),

@@ -11,8 +11,10 @@ import { releasesOf } from "../../model/state/releases.ts";
 import { onChanges } from "../../state/on-changes.ts";
 import { deployProject } from "../releases/ops/deploy.ts";
 import { clearObjects } from "./clear.ts";
-import { type CopyDeps, copyData, removeData } from "./copy.ts";
+import { copyData } from "./copy-data.ts";
+import { type CopyDeps, removeData } from "./copy-removal.ts";
 import { isDoneJob, requestOf, sourceOf } from "./core/source.ts";
+import { whyOutOfReach } from "./refusals.ts";
 
 /** The leader's duty that carries each fork through its states. A new leader repeats the present step. */
 
@@ -118,7 +120,7 @@ function isPassing(error: unknown): boolean {
 }
 
 /** Takes the step that the fork's state asks for. */
-export async function advanceFork(deps: ForkDeps, fork: Fork, signal: AbortSignal): Promise<void> {
+async function advanceFork(deps: ForkDeps, fork: Fork, signal: AbortSignal): Promise<void> {
   if (fork.state === "copying") {
     const dataAtMs = await copyData(deps, fork, signal);
     return record(
@@ -133,11 +135,11 @@ export async function advanceFork(deps: ForkDeps, fork: Fork, signal: AbortSigna
     if (releasesOf(ctx.view, fork.id).length === 0) await deploy(ctx, fork, deps.ids.newId());
     return record(deps, fork, { message: "", awaitsRelease: false }, signal);
   }
-  const awaited = await clearObjects(ctx, fork);
-  if (awaited !== null) return waitWith(deps, fork, awaited, signal);
-  await removeData(deps, { ...fork, ...fork.former }, signal);
+  if (!(await clearObjects(ctx, fork)))
+    return waitWith(deps, fork, "its tasks have not stopped", signal);
+  await removeData(deps, fork, signal);
   if (fork.state === "clearing")
-    return record(deps, fork, { state: "copying", message: "", former: null }, signal);
+    return record(deps, fork, { state: "copying", message: "" }, signal);
   await change(deps, fork, signal, ({ id, version }) => ({
     op: "delete",
     table: "forks",
@@ -149,7 +151,7 @@ export async function advanceFork(deps: ForkDeps, fork: Fork, signal: AbortSigna
 /** Makes the fork's first release. */
 async function deploy(ctx: OperationContext, fork: Fork, id: string): Promise<void> {
   const source = sourceOf(ctx.view, fork);
-  const request = forkRequest(requestOf(ctx, source), fork);
+  const request = forkRequest(requestOf(ctx.view, source), fork);
   const withSkippedRun = (one: Change): Change =>
     one.op === "create" && one.table === "services" && isDoneJob(one.row.spec)
       ? { ...one, row: { ...one.row, skipsFirstRun: true } }
@@ -165,9 +167,10 @@ async function deploy(ctx: OperationContext, fork: Fork, id: string): Promise<vo
 async function waitWith(
   deps: ForkDeps,
   fork: Fork,
-  message: string,
+  reason: string,
   signal: AbortSignal,
 ): Promise<void> {
+  const message = whyOutOfReach(deps.store.view, fork) ?? reason;
   if (message !== fork.message) await record(deps, fork, { message }, signal);
   await sleep(deps.clock, RETRY_MS, signal);
 }
@@ -175,7 +178,7 @@ async function waitWith(
 function record(
   deps: ForkDeps,
   fork: Fork,
-  fields: Partial<Pick<Fork, "state" | "message" | "dataAtMs" | "awaitsRelease" | "former">>,
+  fields: Partial<Pick<Fork, "state" | "message" | "dataAtMs" | "awaitsRelease">>,
   signal: AbortSignal,
 ): Promise<void> {
   return change(deps, fork, signal, present => patchOf("forks", present, fields));

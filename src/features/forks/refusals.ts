@@ -9,11 +9,13 @@ import { isLimited, owns } from "../../model/access/projects.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { type Fork, isFork } from "../../model/forks/fork.ts";
 import { isRehearsalName } from "../../model/forks/rehearsal-name.ts";
+import { firstSite } from "../../model/forks/seal-sites.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { releasesOf } from "../../model/state/releases.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
 import { whyNotYet } from "../../model/state/versions.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { isDormant } from "../../model/volumes/superseded.ts";
 import { checkDataIsWhole } from "../releases/ops/apply-steps.ts";
 import { ofVolume } from "../volumes/ops/access.ts";
 
@@ -71,18 +73,30 @@ function objectUnder(view: StateView, project: string): string | undefined {
   const volume = view
     .table("volumes")
     .unordered()
-    .find(({ name }) => owns(project, name));
+    .find(row => owns(project, row.name) && !isDormant(view, row));
   return volume && `volume ${volume.name}`;
 }
 
+/** Why the fork's data cannot be removed, or null. */
+export function whyOutOfReach(view: StateView, { id, nodeId }: Fork): string | null {
+  if (view.table("nodes").get(nodeId)?.status.state !== "down") return null;
+  const node = nodeHostname(view, nodeId);
+  return `${node} has the data of ${id}, and is down. If it is permanently lost: swarmd node rm --force ${node}`;
+}
+
 /** A refresh must remove the earlier copy first. */
-export function checkRefresh(view: StateView, { id, nodeId, former }: Fork): void {
-  const place = former?.nodeId ?? nodeId;
-  if (view.table("nodes").get(place)?.status.state !== "down") return;
-  const node = nodeHostname(view, place);
-  refusePlainly(
-    `${node} has the data of ${id}, and is down. If it is permanently lost: swarmd node rm --force ${node}`,
-  );
+export function checkRefresh(view: StateView, fork: Fork): void {
+  const why = whyOutOfReach(view, fork);
+  if (why !== null) refusePlainly(why);
+}
+
+/** `specs` are the services of production that the fork gets. */
+export function checkServices(of: string, specs: readonly NamedSpec[], wantsSite: boolean): void {
+  if (specs.length === 0) refusePlainly(`each service of ${of} could escape from a fork`);
+  if (wantsSite && firstSite(specs) === undefined)
+    refusePlainly(
+      `${of} has no site for that host name. To reach a port of the fork: swarmd forward`,
+    );
 }
 
 export function checkHostIsFree(view: StateView, name: string, host: string): void {

@@ -45,8 +45,6 @@ export interface Fork extends RowMeta {
   readonly isOfBackup?: boolean;
   /** Set in the state `started` until its first release is recorded. */
   readonly awaitsRelease?: boolean;
-  /** While it is `clearing`: the place of the earlier copy. */
-  readonly former?: Pick<Fork, "nodeId" | "volumes"> | null;
 }
 
 /** How long a temporary fork lasts after its last renewal. */

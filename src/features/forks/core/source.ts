@@ -1,9 +1,10 @@
 import { refusePlainly } from "../../../control/core/errors.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
-import type { Moment } from "../../../control/core/services/service-rows.ts";
+import type { LeftOut } from "../../../model/answers/fork-views.ts";
 import type { StackRequest } from "../../../model/answers/stack-request.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import type { Fork } from "../../../model/forks/fork.ts";
+import { leftOutOf } from "../../../model/forks/seal.ts";
 import { serviceCode } from "../../../model/service/code.ts";
 import {
   authOf,
@@ -16,7 +17,7 @@ import { declaredRole, roleOf, runsContinuously } from "../../../model/service/r
 import { apiSpecOf, type Intent, placedNowhere } from "../../../model/service/stopped-spec.ts";
 import { isStopped } from "../../../model/service/stopping.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
-import { lastDownOf, releasesOf } from "../../../model/state/releases.ts";
+import { currentOf, lastDownOf, releasesOf } from "../../../model/state/releases.ts";
 import { type Service, specRowId } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { specsToRestore } from "../../releases/core/steps.ts";
@@ -24,42 +25,43 @@ import { withoutWork } from "../../releases/core/undo-steps.ts";
 
 /** Turns production back into the request that would deploy it. `forkRequest` gives that other names. */
 
-/** The release of production with which a fork begins, and its services. */
+/** The release of production with which a fork begins. */
 export interface Source {
   readonly release: Release;
+  /** Without those that are left out, so that the fork does not get their secrets either. */
   readonly services: readonly Intent<NamedSpec>[];
+  readonly leftOut: readonly LeftOut[];
 }
 
 /**
  * A fork of the present data gets the services as they run, also after a failed release or a change by
- * another client. If production has got a release since the moment of the data, the recorded specs count.
+ * another client. If production has got a release since the copy, the recorded specs count.
  */
 export function sourceOf(
   view: StateView,
-  {
-    of,
-    release: number,
-    isOfBackup,
-    dataAtMs,
-  }: Pick<Fork, "of" | "release" | "isOfBackup" | "dataAtMs">,
+  { of, release: number, isOfBackup }: Pick<Fork, "of" | "release" | "isOfBackup">,
 ): Source {
   const releases = releasesOf(view, of);
   const release = releases.find(other => other.number === number);
   if (release === undefined) refusePlainly(`release ${number} of ${of} is no longer recorded`);
-  const present = servicesOfStack(view, of);
-  const later = releases.filter(other => other.number > number && other.state !== "rolled back");
-  if (!isOfBackup && later.length === 0)
-    return { release, services: present.map(service => runningIntent(view, service)) };
-  if (!isOfBackup && later.some(({ createdAtMs }) => createdAtMs <= dataAtMs))
-    refusePlainly(`${of} was deployed while its data was copied: try again`);
-  // A release records no stops. Those of a project that is stopped as a whole say nothing about its past.
+  const all =
+    !isOfBackup && currentOf(releases) === release
+      ? servicesOfStack(view, of).map(service => runningIntent(view, service))
+      : recordedIntents(view, release);
+  const leftOut = leftOutOf(all.map(({ spec }) => spec));
+  const services = all.filter(({ spec }) => leftOut.every(({ service }) => service !== spec.Name));
+  return { release, services, leftOut };
+}
+
+/** A release records no stops, so the present ones count, unless the whole project is stopped. */
+function recordedIntents(view: StateView, release: Release): readonly Intent<NamedSpec>[] {
+  const present = servicesOfStack(view, release.stack);
   const runs = present.some(service => runsContinuously(service.spec) && !isStopped(service));
   const stopped = runs ? present.filter(isStopped).map(({ spec }) => spec.Name) : [];
-  const specs = specsToRestore(view, release);
-  return {
-    release,
-    services: specs.map(spec => ({ spec, isStopped: stopped.includes(spec.Name) })),
-  };
+  return specsToRestore(view, release).map(spec => ({
+    spec,
+    isStopped: stopped.includes(spec.Name),
+  }));
 }
 
 /** While a new version waits for a dependency, such as a migration that has failed, the old one runs. */
@@ -90,7 +92,7 @@ function withoutRepeat(view: StateView, spec: NamedSpec): NamedSpec {
   return hasFinished ? (withoutWork(spec) ?? placedNowhere(spec)) : spec;
 }
 
-export function requestOf({ view }: Moment, { release, services }: Source): StackRequest {
+export function requestOf(view: StateView, { release, services }: Source): StackRequest {
   const removed = lastDownOf(releasesOf(view, release.stack))?.down?.networks ?? [];
   const networks = new Map(
     [...removed, ...view.table("networks").all()].map(({ id, spec }) => [id, spec]),
