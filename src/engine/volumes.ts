@@ -20,17 +20,18 @@ export function inspectVolume(
   return orNull(engine.docker(signal).getVolume(encodeURIComponent(name)).inspect());
 }
 
-/** The named volumes that exist in the Engine. */
+/** The named volumes that exist in the Engine, and those that pass `isAdded`. */
 export async function listVolumes(
   engine: Pick<DockerEngine, "docker">,
   names: readonly string[],
   signal: AbortSignal,
+  isAdded: (volume: EngineVolume) => boolean = () => false,
 ): Promise<readonly EngineVolume[]> {
   const wanted = new Set(names);
   const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } = await engine
     .docker(signal)
     .listVolumes();
-  return (Volumes ?? []).filter(({ Name }) => wanted.has(Name));
+  return (Volumes ?? []).filter(volume => wanted.has(volume.Name) || isAdded(volume));
 }
 
 /** Why the volume's data is not a plain local folder; null if it is. Reading a remote volume may hang. */

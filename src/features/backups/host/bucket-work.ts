@@ -1,9 +1,6 @@
 import { basename, dirname } from "node:path";
-import { allOf } from "../../../base/async.ts";
 import { type Clock, sleep } from "../../../base/clock.ts";
-import { withDeadline } from "../../../base/deadline.ts";
-import { isSwarmError, SwarmError } from "../../../base/errors.ts";
-import { MS_PER_HOUR } from "../../../base/units.ts";
+import { SwarmError } from "../../../base/errors.ts";
 import type {
   BackupJob,
   BackupPart,
@@ -11,40 +8,37 @@ import type {
   Repository,
   RestoreJob,
   Snapshot,
+  StageCopyJob,
   UpkeepJob,
 } from "../../../model/node/backup-work.ts";
-import { HOLD_MS } from "../../../model/node/backup-work.ts";
 import type { Answerers } from "../../../model/node/questions.ts";
 import type { DiskAmount } from "../../../model/node/volume-work.ts";
 import { isDirectory } from "../../../model/volumes/directories.ts";
 import { CLUSTER_PATH } from "../../../recovery/repositories.ts";
 import { flush } from "../../../system/files/durable.ts";
 import { copyManifest } from "../../project-files/host/manifest-place.ts";
-import { checkBound, checkInner } from "../../volumes/host/directories.ts";
 import type { DirectoryOptions } from "../../volumes/host/directory-restore.ts";
 import { type Engine, folderOf, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
 import { bytesOf, countFiles, lengthOf, needRoom } from "../../volumes/host/measure.ts";
 import { outputOf } from "../../volumes/host/programs.ts";
 import { copyFolder, hasRsync } from "../../volumes/host/rsync.ts";
-import type { AroundSnapshot, VolumeSnapshot } from "../../volumes/host/snapshot.ts";
+import type { VolumeSnapshot } from "../../volumes/host/snapshot.ts";
 import { Stages } from "../../volumes/host/stages.ts";
 import { tagsOf } from "../core/snapshots.ts";
 import { quickly } from "../quickly.ts";
 import { BackupRepository } from "../repository.ts";
 import { checkRestic, Restic } from "../restic.ts";
-import { runBefore } from "./before.ts";
 import type { NotedCopy } from "./held-copies.ts";
 import { HeldCopies, type ListSnapshots } from "./held-copies.ts";
 import { JointPart } from "./joint-part.ts";
-import { type PauseDeps, whilePaused } from "./pause.ts";
-import { keepShadowCopies, type Moment, removeShadowCopy, ShadowCopies } from "./shadow-copies.ts";
+import { checkMounts, type SnapshotPool, takeMoment } from "./moment.ts";
+import type { PauseDeps } from "./pause.ts";
+import { keepShadowCopies, removeShadowCopy, ShadowCopies } from "./shadow-copies.ts";
 
 const ANSWER_LIMIT_MS = 12_000;
 /** A placeholder for a test of the connection. restic refuses an empty password before it connects. */
 const NO_PASSWORD = "not known here";
-/** A dump that hangs must not prevent the backups of the node's other volumes for long. */
-const BEFORE_LIMIT_MS = 3 * MS_PER_HOUR;
 /** Delays the answer about a job that has not begun, because the leader asks again at once. */
 const NOT_BEGUN_MS = 50;
 const WITH_HOLES = " (restic before 0.15 fills the holes of sparse files)";
@@ -57,18 +51,8 @@ export interface BucketWorkOptions extends DirectoryOptions {
 export interface BucketWorkDeps {
   readonly engine: Engine;
   readonly clock: Clock;
-  /**
-   * The standby pool: storage for volumes with a standby, which can take snapshots. Absent if the node has
-   * none. `snapshot` returns null for volumes that are not in it.
-   */
-  readonly pool?: {
-    snapshot(
-      names: readonly string[],
-      signal: AbortSignal,
-      around: AroundSnapshot,
-    ): Promise<VolumeSnapshot | null>;
-    readonly backupSnapshots: ListSnapshots;
-  };
+  /** The standby pool: storage for volumes with a standby. Absent if the node has none. */
+  readonly pool?: SnapshotPool & { readonly backupSnapshots: ListSnapshots };
 }
 
 /**
@@ -107,16 +91,16 @@ export class BucketWork implements BucketWorker {
   readonly #shadowCopies: ShadowCopies;
   readonly #held: HeldCopies;
   readonly #stages: Stages;
-  readonly #runDir: string;
+  readonly #options: DirectoryOptions;
   /** The running parts of project backups, by the id of their job. */
   readonly #parts = new Map<string, JointPart>();
   /** Serializes uploads. The parts of a project are copied concurrently, but restic needs too much memory. */
   #uploads = Promise.resolve();
 
   constructor(options: BucketWorkOptions, deps: BucketWorkDeps) {
-    const { runDir, cacheDir, engineSocket } = options;
+    const { cacheDir, engineSocket } = options;
     this.#cacheDir = cacheDir;
-    this.#runDir = runDir;
+    this.#options = options;
     this.#deps = { ...deps, engineSocket };
     this.#held = new HeldCopies(
       deps.engine,
@@ -157,34 +141,23 @@ export class BucketWork implements BucketWorker {
 
   async #backUp(job: BackupJob, jobId: string, signal: AbortSignal): Promise<BackupResult> {
     const part = this.#parts.get(jobId);
-    const { volumes, before } = job;
+    const { volumes } = job;
     await checkPrograms(signal);
-    for (const { name, repository, boundBy = [], inner = [] } of volumes) {
-      if (!isDirectory(name)) continue;
-      await checkBound(this.#deps.engine, name, boundBy, signal);
-      await checkInner(name, inner);
-      await this.#shadowCopies.checkDirectory(name, repository.bucket, signal);
-    }
-    for (const command of before) {
-      await withDeadline(this.#deps.clock, "the dump", BEFORE_LIMIT_MS, signal, inner =>
-        runBefore(command, this.#deps, inner),
-      );
+    for (const source of volumes.filter(({ name }) => isDirectory(name))) {
+      await checkMounts(this.#deps.engine, source, signal);
+      await this.#shadowCopies.checkDirectory(source.name, source.repository.bucket, signal);
     }
     const names = volumes.map(({ name }) => name);
     const pausesContainers = job.pauseLimitMs > 0;
-    // A part without a pause, such as uploaded files, is copied only after the other parts, such as the
-    // database, have paused. So it has every file to which they refer.
-    if (!pausesContainers && (await part?.ready(signal))) await part?.hold(2 * HOLD_MS, signal);
-    const pausing = pausesContainers ? part : undefined;
-    const pooled = await this.#snapshot(job, pausing, signal);
+    let pooled: VolumeSnapshot | null = null;
     let isHeld = false;
     try {
+      const taken = await takeMoment(job, { part, copies: this.#shadowCopies }, this.#deps, signal);
+      const { folders, atMs, pauseMs, wasPaused } = taken;
+      pooled = taken.pooled;
       // Volumes in the pool need no shadow copy any more.
       const isPooled = (name: string): boolean => pooled !== null && !isDirectory(name);
       for (const name of names.filter(isPooled)) await removeShadowCopy(this.#deps.engine, name);
-      const { folders, atMs, pauseMs } =
-        pooled ?? (await this.#shadowCopies.take(names, job.pauseLimitMs, signal, pausing));
-      const wasPaused = pausesContainers && pooled?.hasPauseFailed !== true;
       const copies = volumes.map(({ name, generation }, i): NotedCopy => {
         const facts = { ...part?.tags(wasPaused), atMs, generation, isLive: !pausesContainers };
         const isReused = !isPooled(name) && !this.#shadowCopies.isClone(name);
@@ -214,59 +187,6 @@ export class BucketWork implements BucketWorker {
     return upload;
   }
 
-  /**
-   * Takes a snapshot if the volumes are in the standby pool, or returns null. Their containers are paused
-   * only so that the snapshot has the same moment as the project's other parts, and as the shadow copies of
-   * the job's directories.
-   */
-  async #snapshot(
-    { volumes, pauseLimitMs: limitMs }: BackupJob,
-    part: JointPart | undefined,
-    signal: AbortSignal,
-  ): Promise<(Moment & VolumeSnapshot & { readonly hasPauseFailed: boolean }) | null> {
-    const { pool, clock } = this.#deps;
-    const all = volumes.map(({ name }) => name);
-    const { names, directories } = Object.groupBy(all, name =>
-      isDirectory(name) ? "directories" : "names",
-    );
-    if (names === undefined) return null;
-    const facts = { atMs: 0, pauseMs: 0, hasPauseFailed: false, folders: [] as readonly string[] };
-    const snapshot = await pool?.snapshot(names, signal, async take => {
-      if (directories !== undefined) {
-        const pooled = { names, take };
-        Object.assign(
-          facts,
-          await this.#shadowCopies.take(directories, limitMs, signal, part, pooled),
-        );
-        return;
-      }
-      const takeNow = (inner: AbortSignal): Promise<void> => {
-        facts.atMs = clock.nowMs();
-        return take(inner);
-      };
-      if (part === undefined || !(await part.ready(signal))) return takeNow(signal);
-      const work = (inner: AbortSignal): Promise<void> =>
-        allOf([takeNow(inner), part.hold(limitMs, inner)]);
-      try {
-        facts.pauseMs = await whilePaused({ names, limitMs }, work, this.#deps, signal);
-      } catch (error) {
-        if (!isSwarmError(error, "unavailable") && !isSwarmError(error, "deadline_exceeded"))
-          throw error;
-        // Take the snapshot anyway: without a pause, it is still a good backup of its own volumes.
-        facts.hasPauseFailed = true;
-        await takeNow(signal);
-      }
-    });
-    if (!snapshot) return null;
-    const folders = all.map(
-      name =>
-        snapshot.folders[names.indexOf(name)] ??
-        facts.folders[directories?.indexOf(name) ?? -1] ??
-        "",
-    );
-    return { ...snapshot, ...facts, folders };
-  }
-
   async #upload(
     { volumes, writer }: BackupJob,
     copies: readonly NotedCopy[],
@@ -294,7 +214,39 @@ export class BucketWork implements BucketWorker {
     return { pauseMs, bytes: shadowCopies.map(({ bytes }) => bytes), atMs };
   }
 
-  async restore({ stageId, volumes }: RestoreJob, signal: AbortSignal): Promise<void> {
+  /** Makes the local copy of a backup in stages. It touches no shadow copy, and nothing that is held. */
+  async copyToStages(job: StageCopyJob, signal: AbortSignal, id: string): Promise<BackupResult> {
+    const { stageId, volumes } = job;
+    const targets = new Map(volumes.map(({ name, as }) => [name, as]));
+    const open = (name: string): Promise<string> =>
+      this.#stages.open(stageId, targets.get(name) ?? name, signal);
+    const copies = new ShadowCopies(this.#options, this.#deps, open);
+    const part = new JointPart(this.#deps.clock);
+    let pooled: VolumeSnapshot | null = null;
+    this.#parts.set(id, part);
+    try {
+      for (const source of volumes.filter(({ name }) => isDirectory(name)))
+        await checkMounts(this.#deps.engine, source, signal);
+      const taken = await takeMoment(job, { part, copies, copyId: id }, this.#deps, signal);
+      const { folders, atMs, pauseMs, wasPaused } = taken;
+      pooled = taken.pooled;
+      const { isTogether } = part.copied(atMs, wasPaused);
+      for (const [i, { name, as }] of volumes.entries()) {
+        const dir = await open(name);
+        // The copy leaves the pool, so that its users cannot fill the room of the original.
+        if (pooled !== null && !isDirectory(name))
+          await this.#copyVolume(name, folders[i] ?? "", dir, signal);
+        else await flush(dir, signal);
+        await this.#stages.complete(stageId, as, signal);
+      }
+      return { pauseMs, bytes: [], atMs, ...(isTogether && { isTogether }) };
+    } finally {
+      this.#parts.delete(id);
+      await pooled?.remove();
+    }
+  }
+
+  async restore({ stageId, volumes, skipsCache }: RestoreJob, signal: AbortSignal): Promise<void> {
     // Each stage is filled from a held copy (`heldAtMs`), from a local volume (`copyOf`), or from the
     // bucket.
     for (const { name, repository, snapshot, length = 0, copyOf, heldAtMs } of volumes) {
@@ -317,7 +269,7 @@ export class BucketWork implements BucketWorker {
           );
         continue;
       }
-      const restic = this.#restic(repository, signal);
+      const restic = this.#restic(repository, signal, skipsCache ? null : this.#cacheDir);
       // The leader has checked for room without the holes of sparse files. An old restic writes them out,
       // and so needs the files' full `length`.
       if (!(await restic.keepsHoles())) await needRoom(dir, length, `volume ${name}${WITH_HOLES}`);
@@ -343,7 +295,7 @@ export class BucketWork implements BucketWorker {
   async #copyVolume(name: string, from: string, to: string, signal: AbortSignal): Promise<void> {
     const files = await countFiles(from, signal);
     await needRoom(to, await bytesOf(from, signal), `a copy of volume ${name}`);
-    await copyFolder({ from, to, runDir: this.#runDir }, "none", signal);
+    await copyFolder({ from, to, runDir: this.#options.runDir }, "none", signal);
     // Somebody may be removing the source with `docker volume rm`.
     if ((await countFiles(to, signal)) !== files)
       throw new SwarmError("failed_precondition", `volume ${name} has changed during its copy`);
@@ -384,8 +336,12 @@ export class BucketWork implements BucketWorker {
     }
   }
 
-  #restic(repository: Repository, signal: AbortSignal): Restic {
-    return new Restic(repository, this.#cacheDir, this.#deps.clock, signal);
+  #restic(
+    repository: Repository,
+    signal: AbortSignal,
+    cacheDir: string | null = this.#cacheDir,
+  ): Restic {
+    return new Restic(repository, cacheDir, this.#deps.clock, signal);
   }
 }
 

@@ -76,6 +76,15 @@ interface Pooled {
   readonly take: (signal: AbortSignal) => Promise<void>;
 }
 
+type OpenCopy = (name: string, signal: AbortSignal) => Promise<string>;
+
+/** The folder of the shadow copy, which is created if necessary. */
+async function openShadowCopy(engine: Engine, name: string, signal: AbortSignal): Promise<string> {
+  const Name = shadowCopyName(name);
+  await engine.docker(signal).createVolume({ Name, Labels: { [SHADOW_COPY_LABEL]: name } });
+  return folderOf(engine, Name, signal);
+}
+
 export async function removeShadowCopy(engine: Engine, name: string): Promise<void> {
   // Use a separate signal, because the copy of a canceled job must be removed too.
   const docker = engine.docker(new AbortController().signal, REMOVAL_TIMEOUT_MS);
@@ -86,10 +95,13 @@ export class ShadowCopies {
   readonly #runDir: string;
   readonly #ownDirs: readonly string[];
   readonly #deps: PauseDeps;
+  readonly #open: OpenCopy;
   /** The volumes whose shadow copies are clones. */
   readonly #cloned = new Set<string>();
 
-  constructor({ runDir, ownDirs = [] }: DirectoryOptions, deps: PauseDeps) {
+  /** @param open - returns the folder for the copy of a source, if that is not its shadow copy. */
+  constructor({ runDir, ownDirs = [] }: DirectoryOptions, deps: PauseDeps, open?: OpenCopy) {
+    this.#open = open ?? ((name, signal) => openShadowCopy(deps.engine, name, signal));
     this.#runDir = runDir;
     this.#ownDirs = ownDirs;
     this.#deps = deps;
@@ -124,14 +136,6 @@ export class ShadowCopies {
     );
     if (dir === null) throw new LeftOutError([name], `${readDirectory(name).path} does not exist`);
     return dir;
-  }
-
-  /** The folder of the shadow copy, which is created if necessary. */
-  async #open(name: string, signal: AbortSignal): Promise<string> {
-    const { engine } = this.#deps;
-    const Name = shadowCopyName(name);
-    await engine.docker(signal).createVolume({ Name, Labels: { [SHADOW_COPY_LABEL]: name } });
-    return folderOf(engine, Name, signal);
   }
 
   /** Copies all volumes at one moment. With a limit of 0, their containers are not paused. */
@@ -216,8 +220,9 @@ export class ShadowCopies {
     // The file `flushed` says which source the last copy was made of, and when that was flushed.
     const notePath = join(dirname(to), "flushed");
     const note = (await orMissing(readFile(notePath, "utf8"))) ?? "";
-    // A directory may be on another file system than its copy.
-    const isClone = willPause && !isDirectory(name) && (await canClone(dirname(to), signal));
+    // A directory may be on another file system than its copy, and a volume in the pool is.
+    const isNear = !isDirectory(name) && (await stat(from)).dev === (await stat(to)).dev;
+    const isClone = willPause && isNear && (await canClone(dirname(to), signal));
     if (isClone) {
       this.#cloned.add(name);
       await outputOf(["find", to, "-mindepth", "1", "-delete"], signal);

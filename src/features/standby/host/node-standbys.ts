@@ -187,6 +187,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     names: readonly string[],
     signal: AbortSignal,
     around?: AroundSnapshot,
+    copyId?: string,
   ): Promise<VolumeSnapshot | null> {
     const volumes = await placesOf(this.#deps, names, signal);
     const source = subvolumeOf(volumes);
@@ -197,7 +198,7 @@ export class NodeStandbys implements PoolWorker, TaskStandbys {
     // `dataFolderOf` throws if a volume's data is missing from the pool.
     for (const { volume } of volumes) await dataFolderOf(volume);
     if ((await omittedFrom(volumes, signal)) !== null) return null;
-    const subvolume = await this.#pool.snapshotForBackup(source, signal, around);
+    const subvolume = await this.#pool.snapshotForBackup(source, signal, around, copyId);
     const folders = names.map(name => {
       const { folder = "" } = volumes.find(({ volume }) => volume.Name === name)?.place ?? {};
       return dataPathOf({ subvolume, folder });

@@ -42,6 +42,7 @@ const RESTING_SIZE_CHECK_MS = 2_000;
 const RESTING_CHECK_MS = 4_000;
 const STAGE_PREFIX = "swarmd-stage-";
 const BACKUP_PREFIX = "backup-";
+const COPY_PREFIX = "copy-";
 /** A write that began this long before a snapshot may still be in progress. */
 const WRITE_MS = MS_PER_MINUTE;
 
@@ -159,19 +160,23 @@ export class Pool {
    * Takes a snapshot of the subvolume, for one backup at a time. The caller removes it; failing that, the
    * next daemon does, unless it is held for upload. The path is always the same, because restic finds the
    * previous backup by path. With `around`, the caller can pause containers while the snapshot is taken.
+   *
+   * @param copyId - names a snapshot for another copy, which must not replace that of a backup.
    */
   async snapshotForBackup(
     subvolume: string,
     signal: AbortSignal,
     around: AroundSnapshot = take => take(signal),
+    copyId?: string,
   ): Promise<string> {
-    const path = join(dirname(subvolume), BACKUP_PREFIX + basename(subvolume));
+    const name = copyId === undefined ? BACKUP_PREFIX + basename(subvolume) : COPY_PREFIX + copyId;
+    const path = join(dirname(subvolume), name);
     const sinceMs = this.#deps.clock.nowMs() - WRITE_MS;
-    await around(async inner => {
-      await removeSubvolume(path, inner);
-      await btrfs(["subvolume", "snapshot", subvolume, path], inner);
-    });
     try {
+      await around(async inner => {
+        await removeSubvolume(path, inner);
+        await btrfs(["subvolume", "snapshot", subvolume, path], inner);
+      });
       for (const entry of await readdir(path, { withFileTypes: true }))
         if (entry.isDirectory())
           await packManifest(dataPathOf({ subvolume: path, folder: entry.name }));
@@ -179,7 +184,8 @@ export class Pool {
       // backup read such a file again.
       await renewChangeTimes(path, sinceMs, signal);
     } catch (error) {
-      await removeSubvolume(path, signal);
+      // Use a separate signal, because the snapshot of a canceled job must be removed too.
+      await removeSubvolume(path, new AbortController().signal);
       throw error;
     }
     return path;
@@ -265,6 +271,8 @@ export class Pool {
       const isHeld = (await Promise.all(folders.map(readCopyNote))).some(Boolean);
       if (!isHeld) await remove();
     }
+    for (const name of await readdir(mount))
+      if (name.startsWith(COPY_PREFIX)) await removeSubvolume(join(mount, name), signal);
     // An interrupted balance prevents every resize. The command fails if there is none, which is ignored.
     await runProgram(["btrfs", "balance", "cancel", mount], { signal });
     const file = await PoolFile.open(paths, signal);

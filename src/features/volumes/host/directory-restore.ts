@@ -44,7 +44,11 @@ export class DirectoryRestore {
   }
 
   /** Describes a directory for the guard. One that does not exist counts as empty. */
-  async describe(name: string, signal: AbortSignal): Promise<MeasuredVolume> {
+  async describe(
+    name: string,
+    signal: AbortSignal,
+    measure?: (dir: string) => Promise<MeasuredVolume["size"]>,
+  ): Promise<MeasuredVolume> {
     const { stack } = readDirectory(name);
     // The restore stops the tasks of its own project, and no others.
     const containers = (await containersWriting(this.#engine, [name], signal))
@@ -53,7 +57,9 @@ export class DirectoryRestore {
     const facts = { name, size: null, labels: {}, containers };
     try {
       const dir = await this.#find(name, signal);
-      return { ...facts, obstacle: "", isEmpty: dir === null || (await isEmptyFolder(dir)) };
+      if (dir === null) return { ...facts, obstacle: "", isEmpty: true };
+      const size = (await measure?.(dir)) ?? null;
+      return { ...facts, obstacle: "", isEmpty: await isEmptyFolder(dir), size };
     } catch (error) {
       signal.throwIfAborted();
       return { ...facts, obstacle: errorMessage(error), isEmpty: false };

@@ -10,6 +10,7 @@ import type {
   BackupPart,
   BackupResult,
   RestoreJob,
+  StageCopyJob,
   UpkeepJob,
 } from "../../../model/node/backup-work.ts";
 import type { Answerers, Question } from "../../../model/node/questions.ts";
@@ -20,7 +21,13 @@ import type {
   StandbyJob,
 } from "../../../model/node/standby-work.ts";
 import type { TunnelTarget } from "../../../model/node/tunnel.ts";
-import type { CopyJob, JobOnNode, LocalJob, StreamJob } from "../../../model/node/volume-work.ts";
+import type {
+  CopyJob,
+  JobOnNode,
+  LocalJob,
+  MeasuredVolume,
+  StreamJob,
+} from "../../../model/node/volume-work.ts";
 import { isDirectory } from "../../../model/volumes/directories.ts";
 import type { TunnelEnd } from "../../../rpc/tunnel/dialer.ts";
 import { joinStreams } from "../../../rpc/tunnel/stream.ts";
@@ -56,6 +63,7 @@ const SHADOW_COPIES = "shadow-copies";
 /** Does the jobs that use the bucket. */
 export interface BucketWorker {
   backUp(job: BackupJob, signal: AbortSignal, id: string): Promise<BackupResult>;
+  copyToStages(job: StageCopyJob, signal: AbortSignal, id: string): Promise<BackupResult>;
   restore(job: RestoreJob, signal: AbortSignal): Promise<void>;
   download(part: BackupPart, dir: string, signal: AbortSignal): Promise<void>;
   maintain(job: UpkeepJob, signal: AbortSignal): Promise<void>;
@@ -136,11 +144,13 @@ export class HostVolumes {
       },
       "mark-volumes": (question, signal) => writeMarks(question, deps, signal),
       "measure-volumes": async (question, signal) => {
-        const { volumes, ...report } = await meter.report(question, signal);
-        const directories = question.names
-          .filter(isDirectory)
-          .map(name => this.#directories.describe(name, signal));
-        return { ...report, volumes: [...volumes, ...(await Promise.all(directories))] };
+        const describe = (name: string): Promise<MeasuredVolume> =>
+          this.#directories.describe(name, signal, dir => meter.sizeWithin(dir, question.waitMs));
+        const [{ volumes, ...report }, directories] = await Promise.all([
+          meter.report(question, signal),
+          Promise.all(question.names.filter(isDirectory).map(describe)),
+        ]);
+        return { ...report, volumes: [...directories, ...volumes] };
       },
       "remove-volume": ({ name }, signal) => this.#remove(name, signal),
       "relay-volume": (question, signal) => this.#relay(question, signal),
@@ -242,7 +252,7 @@ export class HostVolumes {
   async #reachCopy(job: CopyJob, signal: AbortSignal): Promise<TunnelEnd> {
     const { engine } = this.#deps;
     const readsVolume = job.action === "send" || job.action === "export";
-    const isSource = readsVolume || job.action === "export-backup";
+    const isSource = readsVolume || job.action === "export-backup" || job.action === "send-stage";
     const source = readsVolume ? await folderOf(engine, job.name, signal) : "";
     if (job.action === "send" && job.isLast)
       await checkUnused(engine, job.unused?.names ?? [job.name], signal);
@@ -251,6 +261,7 @@ export class HostVolumes {
       this.#startAt(stream, order, (inner, startedAtMs) => {
         const transfer = { dir: source, stream, signal: inner };
         if (job.action === "send") return this.#send(job, transfer);
+        if (job.action === "send-stage") return this.#sendStage(job, stream, inner);
         if (job.action === "export") return exportFolder(transfer, startedAtMs);
         if (job.action === "export-backup") return this.#exportBackup(job, stream, inner);
         return this.#fill(job, stream, inner);
@@ -280,6 +291,15 @@ export class HostVolumes {
       await check(Number.POSITIVE_INFINITY);
     };
     await watchUsers(job.unused, sendAlone, this.#deps, transfer.signal);
+  }
+
+  async #sendStage(
+    { stageId, name }: Extract<StreamJob, { action: "send-stage" }>,
+    stream: Duplex,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const dir = await this.#stages.folderOfComplete(stageId, name, signal);
+    await sendFolder({ dir, stream, signal }, { isLive: false }, this.#options.runDir);
   }
 
   async #exportBackup(
@@ -331,16 +351,19 @@ export class HostVolumes {
     // `keep-stills` removes the shadow copies that are no longer needed.
     const usesShadowCopies = job.action === "backup" || job.action === "keep-stills";
     const sharedStageId = usesShadowCopies ? SHADOW_COPIES : null;
+    const isCopy = job.action === "copy-to-stages";
     let result: BackupResult | undefined;
     this.#jobs.start({
       id,
       stageId: "stageId" in job ? job.stageId : sharedStageId,
-      names: job.action === "backup" ? job.volumes.map(({ name }) => name) : undefined,
-      // A restore is interruptible, so that the stage of a canceled restore can be discarded.
-      isInterruptible: job.action === "restore" || (job.action === "pool" && !job.isLast),
+      names: job.action === "backup" || isCopy ? job.volumes.map(({ name }) => name) : undefined,
+      // A restore is interruptible, so that the stage of a canceled restore can be discarded. So is a copy,
+      // which must not hold up a backup of its volumes either.
+      isInterruptible: isCopy || job.action === "restore" || (job.action === "pool" && !job.isLast),
       result: () => result,
       run: async signal => {
         if (job.action === "backup") result = await this.#deps.bucket.backUp(job, signal, id);
+        else if (isCopy) result = await this.#deps.bucket.copyToStages(job, signal, id);
         // The services of a move wait for its job, so the job does not wait for the hold.
         else
           await this.#work(job, signal).finally(
@@ -350,7 +373,10 @@ export class HostVolumes {
     });
   }
 
-  async #work(job: Exclude<LocalJob, { action: "backup" }>, signal: AbortSignal): Promise<void> {
+  async #work(
+    job: Exclude<LocalJob, BackupJob | StageCopyJob>,
+    signal: AbortSignal,
+  ): Promise<void> {
     if (job.action === "flush") {
       for (const name of job.names)
         await flush(await folderOf(this.#deps.engine, name, signal), signal);

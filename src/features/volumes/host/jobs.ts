@@ -1,3 +1,4 @@
+import { addAbortListener } from "node:events";
 import { withSignal } from "../../../base/async.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { errorMessage, SwarmError } from "../../../base/errors.ts";
@@ -18,11 +19,12 @@ export interface JobOrder {
    */
   readonly stageId: string | null;
   /**
-   * The only volumes that the job touches. Jobs with disjoint `names` run concurrently. While one of them
-   * runs, a job of their stage without `names` fails instead of waiting.
+   * The only volumes that the job touches. Jobs with disjoint `names` run concurrently, and others one after
+   * another, whatever their stages. A job without `names` fails instead of waiting for one of its stage that
+   * has them.
    */
   readonly names?: readonly string[] | undefined;
-  /** Whether a later job of the same stage aborts this job. Otherwise the later job waits. */
+  /** Whether a later job aborts this job if they conflict. Otherwise the later job waits. */
   readonly isInterruptible: boolean;
   readonly bytes?: () => number;
   readonly result?: () => BackupResult | undefined;
@@ -56,6 +58,20 @@ const UNKNOWN: JobReport = { state: "unknown", error: "", startedAtMs: 0, bytes:
 const REPLACED = new SwarmError("canceled", "it was replaced");
 const BUSY = new SwarmError("failed_precondition", "a backup is running");
 
+/** Runs a step of a job that must end before a later job may interrupt it. Other aborts pass at once. */
+export async function uninterrupted(
+  signal: AbortSignal,
+  step: (signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  signal.throwIfAborted();
+  const own = new AbortController();
+  using _listener = addAbortListener(signal, () => {
+    if (signal.reason !== REPLACED) own.abort(signal.reason);
+  });
+  await step(own.signal);
+  signal.throwIfAborted();
+}
+
 function finished(order: Job["order"]): Job["order"] {
   const { id, stageId, isInterruptible } = order;
   const bytes = order.bytes?.() ?? 0;
@@ -78,12 +94,16 @@ export class Jobs {
     const { stageId, names } = order;
     // A job without `names` conflicts with every job of its stage.
     const conflicts = ({ order: other }: Job): boolean =>
-      names === undefined || (other.names?.some(name => names.includes(name)) ?? true);
-    const earlier = stageId === null ? [] : this.#ofStage(stageId).filter(conflicts);
-    // Only backups have `names`. The backups of one project wait for each other, to pause their services
-    // together. If a job without `names` were queued between two of them, it would wait for the first and
-    // hold up the second for ever. So it fails instead.
-    const isBackupRunning = earlier.some(({ order: other, end }) => end === null && other.names);
+      names !== undefined && other.names !== undefined
+        ? other.names.some(name => names.includes(name))
+        : stageId !== null && other.stageId === stageId;
+    const earlier = [...this.#jobs.values()].filter(job => job.end === null && conflicts(job));
+    // The backups of one project wait for each other, to pause their services together. If a job without
+    // `names` were queued between two of them, it would wait for the first and hold up the second for ever.
+    // So it fails instead.
+    const isBackupRunning = earlier.some(
+      ({ order: other }) => other.names && !other.isInterruptible,
+    );
     if (names === undefined && isBackupRunning) {
       this.start({ ...order, stageId: null, run: () => Promise.reject(BUSY) });
       return;
@@ -120,7 +140,7 @@ export class Jobs {
   }
 
   usesStage(stageId: string): boolean {
-    return this.#ofStage(stageId).length > 0;
+    return this.#jobs.values().some(({ order }) => order.stageId === stageId);
   }
 
   /** Forgets the jobs that ended long ago. */
@@ -136,9 +156,5 @@ export class Jobs {
     const jobs = [...this.#jobs.values()];
     for (const job of jobs) job.controller.abort(new SwarmError("canceled", "the daemon stops"));
     await Promise.all(jobs.map(({ ended }) => ended));
-  }
-
-  #ofStage(stageId: string): readonly Job[] {
-    return [...this.#jobs.values()].filter(({ order }) => order.stageId === stageId);
   }
 }

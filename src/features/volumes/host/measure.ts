@@ -9,13 +9,16 @@ import { MIB } from "../../../base/units.ts";
 import { dataFolderOf } from "../../../engine/pool-links.ts";
 import { type EngineVolume, listVolumes, whyNotPlainFolder } from "../../../engine/volumes.ts";
 import type { Question } from "../../../model/node/questions.ts";
-import type {
-  DiskAmount,
-  MeasuredVolume,
-  VolumeReport,
-  VolumeSize,
+import {
+  type DiskAmount,
+  MEASURED_AT_ONCE,
+  type MeasuredVolume,
+  type VolumeReport,
+  type VolumeSize,
 } from "../../../model/node/volume-work.ts";
+import { FORK_LABEL } from "../../../model/service/options/fork.ts";
 import { formatBytes } from "../../../model/service/resources.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
 import { CLUSTER_LABEL } from "../../../worker/core/container-config.ts";
 import { type Engine, isEmptyFolder, onlyFilesVanished, runningContainers } from "./folders.ts";
 import { lastWriteMs } from "./last-write.ts";
@@ -48,37 +51,48 @@ export class VolumeMeter {
   }
 
   async report(
-    { names, waitMs }: Question<"measure-volumes">,
+    { names, waitMs, ofFork }: Question<"measure-volumes">,
     signal: AbortSignal,
   ): Promise<VolumeReport> {
     const { engine, clock } = this.#deps;
-    const late = Promise.withResolvers<null>();
-    using _timer = clock.setTimer("measuring", waitMs, () => late.resolve(null));
+    const untilMs = clock.monoMs() + waitMs;
+    const isOfFork = ({ Labels }: EngineVolume): boolean =>
+      Labels?.[FORK_LABEL] !== undefined && stackOf(Labels) === ofFork;
     const [found, running, room, rsync] = await Promise.all([
-      listVolumes(engine, names, signal),
+      listVolumes(engine, names, signal, isOfFork),
       runningContainers(engine, signal),
       this.#room(signal),
       hasRsync(signal),
     ]);
     // Report only the containers that are not tasks of swarmd.
     const others = running.filter(({ labels }) => labels[CLUSTER_LABEL] === undefined);
-    const volumes = found.map(async (volume): Promise<MeasuredVolume> => {
-      const { Name: name, Labels } = volume;
-      const users = others.filter(container => container.volumes.includes(name));
-      const content = await contentOf(volume);
-      const isMeasured = content.obstacle === "" && waitMs > 0;
-      const size = isMeasured
-        ? await firstOf([this.#sizeOf(await dataFolderOf(volume)), late.promise])
-        : null;
-      return {
-        name,
-        ...content,
-        size,
-        labels: Labels ?? {},
-        containers: users.map(user => user.name),
-      };
-    });
+    const volumes = found
+      .slice(0, MEASURED_AT_ONCE)
+      .map(async (volume): Promise<MeasuredVolume> => {
+        const { Name: name, Labels } = volume;
+        const users = others.filter(container => container.volumes.includes(name));
+        const content = await contentOf(volume);
+        const isMeasured = content.obstacle === "" && waitMs > 0;
+        const size = isMeasured
+          ? await this.sizeWithin(await dataFolderOf(volume), Math.max(1, untilMs - clock.monoMs()))
+          : null;
+        return {
+          name,
+          ...content,
+          size,
+          labels: Labels ?? {},
+          containers: users.map(user => user.name),
+        };
+      });
     return { volumes: await Promise.all(volumes), room, hasRsync: rsync };
+  }
+
+  /** Null if the measurement takes longer. With 0, none is made. */
+  async sizeWithin(dir: string, waitMs: number): Promise<VolumeSize | null> {
+    if (waitMs === 0) return null;
+    const late = Promise.withResolvers<null>();
+    using _timer = this.#deps.clock.setTimer("measuring", waitMs, () => late.resolve(null));
+    return await firstOf([this.#sizeOf(dir), late.promise]);
   }
 
   async #room(signal: AbortSignal): Promise<DiskAmount | null> {
