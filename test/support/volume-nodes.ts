@@ -44,7 +44,13 @@ export class VolumeNode {
       { nodeId: "", runDir: "" },
       {
         engine: this.disk.engine,
-        bucket: { restore, backUp: unused, download: unused, maintain: unused },
+        bucket: {
+          restore,
+          backUp: unused,
+          copyToStages: unused,
+          download: unused,
+          maintain: unused,
+        },
         pool: this.#pool,
         volumeHold: NO_HOLD,
         openTunnel: unused,

@@ -11,6 +11,7 @@ import { isVolumeHold } from "../../../engine/volume-hold.ts";
 import { inspectVolume, whyNotPlainFolder } from "../../../engine/volumes.ts";
 import type { ImageTaker } from "../../../images/taker.ts";
 import type { Mount } from "../../../model/api/service-spec.ts";
+import { forkVolumeLabels } from "../../../model/forks/own-volumes.ts";
 import type { Answerers } from "../../../model/node/questions.ts";
 import {
   accessOf,
@@ -26,9 +27,11 @@ import {
 } from "../../../model/project-files/fill-plan.ts";
 import { hasFeature, VOLUME_SUBPATH } from "../../../model/service/engine-features.ts";
 import { isClusterImage } from "../../../model/service/options/cluster-image.ts";
+import { FORK_LABEL } from "../../../model/service/options/fork.ts";
 import { FILES_LABEL, filesOf, splitRank } from "../../../model/service/options/project-files.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { VolumeSource } from "../../../model/state/rows.ts";
+import { stackOf } from "../../../model/state/stack-names.ts";
 import {
   type ContainerCreateBody,
   containerConfig,
@@ -244,9 +247,13 @@ export class ProjectFiles implements TaskProjectFiles {
   }
 
   /** Returns the callback with which a fill saves the files that it replaces, in a timestamped directory. */
-  #keeper({ Source = "" }: Mount, signal: AbortSignal): KeepFiles {
+  #keeper({ Source = "", VolumeOptions }: Mount, signal: AbortSignal): KeepFiles {
+    // A fork's labels let the saved files be removed with it.
+    const of = VolumeOptions?.Labels?.[FORK_LABEL];
+    const Labels = of ? forkVolumeLabels({ id: stackOf(VolumeOptions?.Labels), of }) : {};
+    const saved = { Source: replacedVolumeOf(Source), VolumeOptions: { Labels } };
     return async (from, paths) => {
-      const dir = await this.#createVolume({ Source: replacedVolumeOf(Source) }, signal);
+      const dir = await this.#createVolume(saved, signal);
       const time = new Date(this.#deps.clock.nowMs()).toISOString().replaceAll(/:|\.\d+/g, "");
       const folder = basename(await mkdtemp(join(dir, `${time}-`)));
       await Directory.use(dir, to => copyFiles({ from, to, folder }, paths, signal));

@@ -172,8 +172,10 @@ export class Pool {
     const name = copyId === undefined ? BACKUP_PREFIX + basename(subvolume) : COPY_PREFIX + copyId;
     const path = join(dirname(subvolume), name);
     const sinceMs = this.#deps.clock.nowMs() - WRITE_MS;
+    let isBegun = false;
     try {
       await around(async inner => {
+        isBegun = true;
         await removeSubvolume(path, inner);
         await btrfs(["subvolume", "snapshot", subvolume, path], inner);
       });
@@ -185,7 +187,7 @@ export class Pool {
       await renewChangeTimes(path, sinceMs, signal);
     } catch (error) {
       // Use a separate signal, because the snapshot of a canceled job must be removed too.
-      await removeSubvolume(path, new AbortController().signal);
+      if (isBegun) await removeSubvolume(path, new AbortController().signal);
       throw error;
     }
     return path;

@@ -113,7 +113,9 @@ export class Jobs {
     }
     const controller = new AbortController();
     const startedAtMs = this.#clock.nowMs();
-    const ended = Promise.all(earlier.map(other => other.ended))
+    const turn = Promise.all(earlier.map(other => other.ended));
+    // An interrupted job gives up its turn, or it would chain one part of a backup to another.
+    const ended = (names === undefined ? turn : withSignal(turn, controller.signal))
       .then(() => order.run(controller.signal, startedAtMs))
       .then(() => null, failureOf)
       .then(failure => {
