@@ -107,7 +107,11 @@ export async function rehearse(
 }
 
 /** The leader removes the fork when the renewals end, so a killed command leaves nothing. */
-export function keepRenewing(context: CliContext, name: string, clock: Clock): Disposable {
+export function keepRenewing(
+  context: Pick<CliContext, "client" | "warn">,
+  name: string,
+  clock: Clock,
+): Disposable {
   let timer: Timer;
   const schedule = (): void => {
     timer = clock.setTimer("renewal", RENEWAL_MS, () => {

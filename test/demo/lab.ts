@@ -44,6 +44,8 @@ export interface DemoLab {
   clientCommand(command: readonly string[]): string[];
   /** Whether hosts can serve host names: they have the ports 80 and 443, and HAProxy. */
   readonly hasEdge: boolean;
+  /** Whether hosts have overlay networks, without which a copy of a project cannot be sealed. */
+  readonly canFork: boolean;
   /** Gives these hosts the image of a program. Throws if this machine cannot make it. */
   addImage(program: Program, hosts: readonly string[]): Promise<void>;
   /** What to try on the cluster, the last one ends it. */
@@ -89,6 +91,7 @@ export function realLab({
     host: name => lab.host(name),
     clientCommand: words => lab.clientCommand(words),
     hasEdge: isInstalled("haproxy") && isInstalled("openssl"),
+    canFork: true,
     addImage: (program, hosts) =>
       importProgram(
         program,
@@ -122,6 +125,7 @@ export function processLab(): DemoLab {
     host: name => lab.host(name),
     clientCommand: words => [...words],
     hasEdge: false,
+    canFork: false,
     addImage: () => Promise.reject(new Error("it needs real hosts")),
     commands: [
       `export SWARMD_HOST=unix://${join(runDirOf(lab.dir, "m1"), "swarmd.sock")}`,

@@ -3,6 +3,7 @@ import { must, run } from "../lab/run.ts";
 import { eventually } from "../support/eventually.ts";
 import { countRestarts, takeCensus } from "./census.ts";
 import { DATABASE_STEP, loseDatabaseHost } from "./database-step.ts";
+import { REHEARSAL_STEP, rehearseMigration } from "./rehearsal-step.ts";
 import { explainFailures, type Results, summaryOf } from "./results.ts";
 import { STEP_TIMEOUT_MS, type Stage, type Story, seconds } from "./stage.ts";
 import type { Traffic } from "./traffic.ts";
@@ -13,7 +14,16 @@ const SERVICE = "web";
 export const WEB_STORY: Story = {
   service: SERVICE,
   programs: [],
-  steps: ["deploy", "scale", "update", "power off", "power on", "host name", DATABASE_STEP],
+  steps: [
+    "deploy",
+    "scale",
+    "update",
+    "power off",
+    "power on",
+    "host name",
+    DATABASE_STEP,
+    REHEARSAL_STEP,
+  ],
   client: "client.ts",
   play: (stage, traffic) => new WebStory(stage, traffic).play(),
 };
@@ -61,7 +71,8 @@ class WebStory {
       outages,
     });
     const summary = summaryOf(this.#results, totals, causes);
-    return [...summary, ...(await loseDatabaseHost(this.#stage))];
+    const ofDatabase = await loseDatabaseHost(this.#stage);
+    return [...summary, ...ofDatabase, ...(await rehearseMigration(this.#stage))];
   }
 
   async #deploy(): Promise<void> {
