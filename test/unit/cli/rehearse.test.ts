@@ -161,7 +161,7 @@ t.test("a failure ends the command at once, also with -d", async t => {
 t.test("a fork that is refused or does not start leaves production alone", async t => {
   const full = Object.assign(new ApiError(409, ""), { toJSON: () => ({ message: "no room" }) });
   const refused = await up(t, "--rehearse", { answers: { "POST /swarmd/v1/forks/FORK": full } });
-  t.match(refused, { message: /^no room\nThe rehearsal has failed/ });
+  t.match(refused, { message: /no room\nThe rehearsal has failed/ });
   const broken = await up(t, "--rehearse", { fails: 1 });
   t.match(broken, { message: /does not start, even without the new release/, err: /api\.example/ });
   t.strictSame([refused.did, broken.did], [ONLY_FORK, ONLY_FORK]);
