@@ -19,7 +19,7 @@ const UNIQUE = "CREATE UNIQUE INDEX ON users (email)";
 const FILE = `name: shop
 services:
   web:
-    build: { dockerfile_inline: "FROM busybox\\nRUN mkdir /www && echo \${VERSION} >/www/index.html" }
+    build: { dockerfile_inline: "FROM busybox\\nRUN echo \${VERSION} >/www/index.html" }
     init: true
     restart: always
     command: httpd -f -p 8000 -h /www
