@@ -1,0 +1,311 @@
+import t, { type Test } from "tap";
+import { objectNamed } from "../../../../src/control/core/services/versions.ts";
+import { nodeRemoval } from "../../../../src/control/ops/nodes/nodes.ts";
+import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
+import type { Fork } from "../../../../src/model/forks/fork.ts";
+import { EDGE_ID } from "../../../../src/model/state/edge.ts";
+import { releasesOf } from "../../../../src/model/state/releases.ts";
+import { STACK_LABEL } from "../../../../src/model/state/stack-names.ts";
+import { ForkCluster } from "../../../support/fork-cluster.ts";
+import { projectSpec, type ServiceForm } from "../../../support/project-cluster.ts";
+
+const Labels = { [STACK_LABEL]: "shop" };
+const SHOP: Record<string, ServiceForm> = {
+  db: { image: "db:1", volume: "shop_data", node: "n2" },
+  migrate: { image: "migrate:1", isJob: true, after: "db" },
+  web: { image: "web:1", after: "migrate:completed", secret: "shop_key", port: 8080 },
+};
+
+function requestOf(services: Record<string, ServiceForm>): StackRequest {
+  return {
+    Networks: [{ Name: "shop_default", Driver: "overlay", Labels }],
+    Secrets: [
+      { Name: "shop_key", Data: btoa("key"), Labels },
+      { Name: "shop_root", Data: btoa("root"), Labels },
+    ],
+    Services: Object.entries(services).map(([name, form]) => {
+      const spec = projectSpec(name, form);
+      return {
+        ...spec,
+        TaskTemplate: { ...spec.TaskTemplate, Networks: [{ Target: "shop_default" }] },
+      };
+    }),
+  };
+}
+
+async function deploy(shop: ForkCluster, services: Record<string, ServiceForm>, name = "shop") {
+  const args = { name, id: shop.newId(), isPlan: false, takesOver: false };
+  const outcome = await shop.call("stack.deploy", { ...args, request: requestOf(services) });
+  await shop.run();
+  return outcome;
+}
+
+async function production(t: Test, services = SHOP): Promise<ForkCluster> {
+  const shop = new ForkCluster();
+  t.teardown(() => shop.killLeader());
+  const account = { authority: "", authorityRootPem: "", accountKeyPem: "", accountUrl: "" };
+  const row = { id: EDGE_ID, ...account, email: "", constraints: [], thumbprint: "" };
+  shop.store.put({ op: "create", table: "edge", row });
+  const ingress = { Name: "ingress", Driver: "overlay", Ingress: true };
+  await shop.call("network.create", { id: shop.newId(), spec: ingress });
+  shop.volumes.set("n2", new Map([["shop_data", 1]]));
+  await deploy(shop, services);
+  shop.started.length = 0;
+  return shop;
+}
+
+async function withFork(t: Test): Promise<ForkCluster> {
+  const shop = await production(t);
+  await shop.fork();
+  await shop.run();
+  return shop;
+}
+
+const rowOf = ({ store }: ForkCluster): Fork | undefined =>
+  store.view.table("forks").get("shop-test");
+const runsOf = (shop: ForkCluster): readonly string[] =>
+  shop.runs().flatMap(line => (line.startsWith("test_") ? line.slice("test_".length) : []));
+const statesOf = ({ store }: ForkCluster): readonly string[] =>
+  releasesOf(store.view, "shop-test").map(({ state }) => state);
+const secretOf = ({ store }: ForkCluster, name: string): string =>
+  atob(objectNamed(store.view, "secrets", name)?.spec.Data ?? "");
+const RUNS = ["db db:1", "web web:1"];
+
+t.test("a fork gets the services, secrets and data, and runs no migration again", async t => {
+  const shop = await withFork(t);
+  t.strictSame(runsOf(shop), RUNS);
+  t.strictSame(shop.started.toSorted(), ["db:1", "web:1"]);
+  t.strictSame(statesOf(shop), ["deployed"]);
+  t.equal(secretOf(shop, "shop-test_key"), "key");
+  t.hasStrict(await shop.call("fork.list", {}), [
+    { name: "shop-test", of: "shop", state: "started", node: "n2", bytes: 1_000, release: 1 },
+  ]);
+});
+
+t.test("the unchanged file changes nothing in a fork, and a new migration runs", async t => {
+  const shop = await withFork(t);
+  t.strictSame((await deploy(shop, SHOP, "shop-test")).changes, []);
+  await deploy(shop, { ...SHOP, migrate: { ...SHOP["migrate"], image: "migrate:2" } }, "shop-test");
+  t.strictSame(shop.started.toSorted(), ["db:1", "migrate:2", "web:1"]);
+});
+
+t.test("finished scripts, global jobs and stopped services do not run", async t => {
+  const shop = await production(t, {
+    ...SHOP,
+    seed: { image: "step:1", restart: "none" },
+    warm: { image: "warm:1", isJob: "global" },
+    worker: { image: "worker:1" },
+  });
+  const request = { Services: ["shop_worker"] };
+  await shop.call("stack.operate", { name: "shop", id: shop.newId(), action: "stop", request });
+  await shop.run();
+  await shop.fork();
+  await shop.run();
+  t.strictSame(shop.started.toSorted(), ["db:1", "web:1"]);
+  t.strictSame(statesOf(shop), ["deployed"]);
+});
+
+t.test("a service that could escape is left out, with its secrets", async t => {
+  const watcher = { bind: "/var/run/docker.sock", secret: "shop_root" };
+  const shop = await production(t, { ...SHOP, watcher });
+  t.match((await shop.fork()).leftOut, { length: 1, 0: { service: "shop_watcher" } });
+  await shop.run();
+  t.strictSame(runsOf(shop), RUNS);
+  t.equal(secretOf(shop, "shop-test_root"), "");
+});
+
+t.test("after a failed migration, the fork gets what runs", async t => {
+  const shop = await production(t);
+  await deploy(shop, {
+    ...SHOP,
+    migrate: { ...SHOP["migrate"], image: "migrate:bad" },
+    web: { ...SHOP["web"], image: "web:2" },
+  });
+  await shop.fork();
+  await shop.run();
+  t.strictSame(runsOf(shop), RUNS);
+});
+
+t.test("a request waits for a release that is being deployed, or else is refused", async t => {
+  const shop = await production(t);
+  const request = requestOf({ ...SHOP, web: { ...SHOP["web"], image: "web:2" } });
+  await shop.up({}, request);
+  await t.rejects(shop.fork(), /release 2 of shop is being deployed/);
+  shop.duringWait = () => void shop.pass();
+  t.equal((await shop.fork()).fork.release, 2);
+});
+
+t.test("nothing is replaced that is not a fork of this project", async t => {
+  const shop = await withFork(t);
+  shop.store.put({ op: "create", table: "secrets", row: { id: "s", spec: { Name: "blog_key" } } });
+  await t.rejects(shop.fork({}, "shop"), /project shop exists, and is no fork/);
+  await t.rejects(shop.fork({}, "blog"), /secret blog_key exists, and is no fork/);
+  await t.rejects(shop.fork({}, "shop_test"), /not a valid name/);
+  await t.rejects(shop.fork({ Of: "shop-test" }, "again"), /is a fork itself/);
+  await t.rejects(shop.fork({ Of: "blog" }), /is a fork of shop/);
+  await t.rejects(shop.fork({ Of: "blog" }, "other"), /there is no project blog/);
+  await t.rejects(
+    shop.fork({ IsRehearsal: true, Refreshes: true }),
+    /in use as a fork for staging/,
+  );
+  await t.rejects(shop.fork({ Allow: ["mail"] }, "other"), /expected HOST:PORT/);
+  await t.rejects(shop.fork({ Host: "test.example.com" }, "other"), /has no site/);
+  await t.rejects(shop.fork(), /a refresh would discard its data/);
+  t.hasStrict(await shop.fork({}, "shop-test", true), { isRefresh: true });
+  t.hasStrict(rowOf(shop), { state: "started" });
+});
+
+t.test("forking needs the rights for both projects, and for what production uses", async t => {
+  const shop = await production(t);
+  const deploys = (...projects: readonly string[]): void => {
+    shop.person = { name: "ann", rights: projects.map(project => ({ project, role: "deploy" })) };
+  };
+  for (const project of ["shop", "shop-test"]) {
+    deploys(project);
+    await t.rejects(shop.fork(), { code: "permission_denied" }, project);
+  }
+  deploys("shop", "shop-test");
+  await shop.fork();
+  await shop.run();
+  t.strictSame(runsOf(shop), RUNS);
+
+  shop.person = null;
+  shop.store.put({ op: "create", table: "secrets", row: { id: "s", spec: { Name: "blog_key" } } });
+  await deploy(shop, { ...SHOP, reader: { secret: "blog_key" } });
+  deploys("shop", "shop-test");
+  await t.rejects(shop.fork({ Refreshes: true }), /secret blog_key/);
+  deploys("shop");
+  t.strictSame(await shop.call("fork.list", {}), []);
+  await t.rejects(shop.call("fork.remove", { name: "shop-test" }), { code: "permission_denied" });
+});
+
+t.test("a refresh keeps the host name, its password and the destinations", async t => {
+  const web = { ...SHOP["web"], labels: { "swarmd.host": "shop.example.com" } };
+  const shop = await production(t, { ...SHOP, web });
+  await t.rejects(shop.fork({ Host: "shop.example.com" }), /is in use by shop_web/);
+  const { login } = await shop.fork({ Host: "Test.example.com", Allow: ["mail.example.com:25"] });
+  await t.rejects(shop.fork({ Host: "test.example.com" }, "other"), /is in use by shop-test/);
+  await shop.run();
+  const plan = await shop.fork({ Refreshes: true });
+  t.hasStrict(plan, { keepsPassword: true, login: undefined, fork: { host: "test.example.com" } });
+  t.strictSame(plan.fork.allowed, ["mail.example.com:25"]);
+  await shop.run();
+  t.equal(secretOf(shop, "shop-test_site-users"), `${login}\n`);
+  t.equal(shop.copies, 2);
+  t.strictSame(runsOf(shop), RUNS);
+  const renamed = await shop.fork({ Refreshes: true, Host: "new.example.com" });
+  await shop.run();
+  t.not(renamed.login, login);
+  t.equal(secretOf(shop, "shop-test_site-users"), `${renamed.login}\n`);
+});
+
+t.test("a request that is sent twice makes one copy", async t => {
+  const shop = await production(t);
+  const args = { name: "shop-test", id: shop.newId(), request: { Of: "shop" } };
+  await shop.call("fork.create", args);
+  await shop.run();
+  await shop.call("fork.create", args);
+  await shop.run();
+  t.equal(shop.copies, 1);
+});
+
+t.test("a failed copy says why, and can be repeated", async t => {
+  const shop = await production(t);
+  shop.copyError = "no space left";
+  await shop.fork();
+  await shop.run();
+  t.match(rowOf(shop), { state: "failed", message: /no space left/ });
+  shop.copyError = "";
+  await shop.fork({ Refreshes: true });
+  await shop.run();
+  t.strictSame(runsOf(shop), RUNS);
+});
+
+t.test("down keeps the seal, and a fork outlasts its production", async t => {
+  const shop = await withFork(t);
+  await shop.call("stack.down", { name: "shop", request: { Forget: true } });
+  await shop.run();
+  t.strictSame(runsOf(shop), RUNS);
+  await shop.call("stack.down", { name: "shop-test", request: { Forget: true } });
+  await shop.run();
+  t.strictSame(runsOf(shop), []);
+  t.hasStrict(rowOf(shop), { state: "started" });
+});
+
+t.test("a leader may die before any step of a copy, a refresh or a removal", async t => {
+  const goals: readonly ((shop: ForkCluster) => Promise<unknown>)[] = [
+    shop => shop.fork(),
+    shop => shop.fork({ Refreshes: true }),
+    shop => shop.call("fork.remove", { name: "shop-test" }),
+  ];
+  const shop = await production(t);
+  const before = shop.runs();
+  for (let step = 1, hasKilled = true; hasKilled; step += 1) {
+    hasKilled = false;
+    for (const goal of goals) {
+      let left = step;
+      shop.beforeStep = () => {
+        left -= 1;
+        if (left === 0) shop.killLeader();
+      };
+      await goal(shop);
+      await shop.run(20);
+      hasKilled ||= left <= 0;
+      if (goal === goals.at(-1)) t.strictSame(shop.tracesOf("shop-test"), [], `step ${step}`);
+      else t.strictSame([runsOf(shop), statesOf(shop)], [RUNS, ["deployed"]], `step ${step}`);
+    }
+  }
+  t.strictSame(shop.runs(), before);
+  t.notOk(shop.started.includes("migrate:1"));
+  t.ok(shop.volumes.get("n2")?.has("shop_data"));
+});
+
+t.test("a removal may come before any step of a copy", async t => {
+  const shop = await production(t);
+  for (let step = 1; rowOf(shop) === undefined; step += 1) {
+    let left = step;
+    await shop.fork();
+    shop.beforeStep = () => {
+      left -= 1;
+      if (left === 0) void shop.call("fork.remove", { name: "shop-test" });
+    };
+    await shop.run(15);
+    shop.beforeStep = () => undefined;
+    if (left <= 0) t.strictSame(shop.tracesOf("shop-test"), [], `step ${step}`);
+  }
+  t.strictSame(runsOf(shop), RUNS);
+});
+
+t.test("a rehearsal stays while it is renewed, and is gone soon after", async t => {
+  const shop = await production(t);
+  await shop.fork({ IsRehearsal: true });
+  for (let i = 0; i < 3; i += 1) {
+    await shop.run();
+    shop.clock.advance(8 * 60_000);
+    await shop.call("fork.renew", { name: "shop-test" });
+  }
+  t.strictSame(runsOf(shop), RUNS);
+  shop.killLeader();
+  shop.clock.advance(10 * 60_000);
+  await shop.run();
+  t.strictSame(shop.tracesOf("shop-test"), []);
+  await t.rejects(shop.call("fork.renew", { name: "shop-test" }), /there is no fork/);
+});
+
+for (const end of ["returns", "is removed"]) {
+  t.test(`the removal waits for a node that is down, until it ${end}`, async t => {
+    const shop = await withFork(t);
+    const { view } = shop.store;
+    shop.setNode("n2", "down", "active");
+    await t.rejects(shop.fork({ Refreshes: true }), /n2 has the data of shop-test, and is down/);
+    await shop.call("fork.remove", { name: "shop-test" });
+    await shop.run();
+    t.match(rowOf(shop), { state: "removing", message: /swarmd node rm --force n2/ });
+    t.equal(secretOf(shop, "shop-test_key"), "");
+    if (end === "returns") shop.setNode("n2", "ready", "active");
+    else shop.store.put(...nodeRemoval(view, "n2", shop.clock.nowMs()));
+    await shop.run();
+    t.equal(rowOf(shop), undefined);
+    t.equal(shop.volumes.get("n2")?.has("shop-test_data"), end !== "returns");
+  });
+}
