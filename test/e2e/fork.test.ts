@@ -136,6 +136,6 @@ curl -s --retry 20 --retry-delay 1 --retry-all-errors http://127.0.0.1:9000/orde
     );
     t.notMatch(await sh(lists.join("; ")), "shop-test");
     t.notMatch(await m1.docker(["volume", "ls"]), "shop-test");
-    t.equal(await sh(`curl -s http://${m1.addr}:8080/orders`), "first\nsecond\nthird\n");
+    t.equal(await sh(`curl -s http://127.0.0.1:8080/orders`), "first\nsecond\nthird\n");
   });
 });

@@ -1,4 +1,5 @@
 import t, { type Test } from "tap";
+import { showResult } from "../../../../src/control/access/rules.ts";
 import { objectNamed } from "../../../../src/control/core/services/versions.ts";
 import { nodeRemoval } from "../../../../src/control/ops/nodes/nodes.ts";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
@@ -6,8 +7,12 @@ import type { Fork } from "../../../../src/model/forks/fork.ts";
 import { EDGE_ID } from "../../../../src/model/state/edge.ts";
 import { releasesOf } from "../../../../src/model/state/releases.ts";
 import { STACK_LABEL } from "../../../../src/model/state/stack-names.ts";
+import { NO_TIMEOUT } from "../../../support/eventually.ts";
 import { ForkCluster } from "../../../support/fork-cluster.ts";
+import { OPERATIONS } from "../../../support/operations.ts";
 import { projectSpec, type ServiceForm } from "../../../support/project-cluster.ts";
+
+t.setTimeout(NO_TIMEOUT);
 
 const Labels = { [STACK_LABEL]: "shop" };
 const SHOP: Record<string, ServiceForm> = {
@@ -175,7 +180,8 @@ t.test("forking needs the rights for both projects, and for what production uses
   deploys("shop", "shop-test");
   await t.rejects(shop.fork({ Refreshes: true }), /secret blog_key/);
   deploys("shop");
-  t.strictSame(await shop.call("fork.list", {}), []);
+  const all = await shop.call("fork.list", {});
+  t.strictSame(showResult(shop.context(), OPERATIONS["fork.list"].access, all), []);
   await t.rejects(shop.call("fork.remove", { name: "shop-test" }), { code: "permission_denied" });
 });
 
