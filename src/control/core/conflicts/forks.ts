@@ -9,7 +9,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { composeCommand } from "../../../model/text/compose-commands.ts";
 import { refusePlainly } from "../errors.ts";
 
-/** Keeps the seal of forks for all clients. Only a deployment seals what it is sent, so others are refused. */
+/** Keeps the seal of forks. Only a deployment seals what it is sent, so other clients are refused. */
 
 const STATE_TEXTS: Readonly<Record<Exclude<Fork["state"], "started">, string>> = {
   clearing: "is being refreshed: try again when it has its data",
