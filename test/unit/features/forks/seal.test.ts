@@ -3,10 +3,10 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { oneOffOf } from "../../../../cli/compose/core/one-off.ts";
 import { pathMemory } from "../../../../cli/compose/core/path-memory.ts";
+import { planText } from "../../../../cli/compose/core/plan-text.ts";
 import { sourcesOf, translate } from "../../../../cli/compose/core/translate.ts";
 import { sourceNames } from "../../../../src/features/backups/core/coverage.ts";
 import { blockerAtSource, movingWith } from "../../../../src/features/volumes/core/move-plan.ts";
-import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
 import type { NamedSpec, ServiceSpec } from "../../../../src/model/api/service-spec.ts";
 import { whyEscapes } from "../../../../src/model/forks/escapes.ts";
 import {
@@ -30,8 +30,8 @@ const FORK = "shop-test";
 const UNUSED = { fallbackName: "", registryAuth: "", registryAuthFrom: "", rollback: "" };
 const KEY = { name: "ann", rights: [{ role: "deploy", project: FORK }] } as const;
 
-/** What `swarmd compose -p NAME up` sends for the golden file. */
-async function requestOf(t: Test, name: string): Promise<StackRequest> {
+/** What `swarmd compose -p NAME up` makes of the golden file. */
+async function translated(t: Test, name: string) {
   const files = { "compose.yaml": readFileSync(join(GOLDEN, "compose.yaml")) };
   const environment = { TOKEN: "secret", USERS: "boss:production" };
   const project = await readIn(writeProject(t, files), { name, environment });
@@ -39,7 +39,10 @@ async function requestOf(t: Test, name: string): Promise<StackRequest> {
   const ready = sourcesOf(project, inspectPath, undefined, memory).images.map(
     ({ name: image }) => [image, { image, platforms: [], volumes: [] }] as const,
   );
-  return translate(project, inspectPath, new Map(ready), FROM_DISK, memory).request;
+  return {
+    project,
+    translation: translate(project, inspectPath, new Map(ready), FROM_DISK, memory),
+  };
 }
 
 /** The golden file runs in production, and its fork has a copy of one directory. */
@@ -55,7 +58,7 @@ async function forked(t: Test) {
   await cluster.call("secret.create", { id: cluster.newId(), spec: login });
   const spec = { Name: "proxy", Driver: "overlay", Attachable: true };
   await cluster.call("network.create", { id: cluster.newId(), spec });
-  const request = await requestOf(t, "shop");
+  const { request } = (await translated(t, "shop")).translation;
   await cluster.deploy("shop", request);
   const outcome = await cluster.deploy(FORK, request);
   return { cluster: cluster.pass(), outcome };
@@ -117,12 +120,17 @@ t.test("production's request gives the golden fork", async t => {
 
 t.test("production's unchanged file changes nothing in the fork, and asks nothing", async t => {
   const { cluster } = await forked(t);
-  const { changes, objects, harms, forkOf } = await cluster.deploy(
-    FORK,
-    await requestOf(t, FORK),
+  const { project, translation } = await translated(t, FORK);
+  const outcome = await cluster.deploy(FORK, translation.request, true);
+  t.strictSame([outcome.changes, outcome.objects, outcome.harms], [[], [], []]);
+  const shares = { original: "shop", lines: ["volume pgdata"] };
+  const facts = { project, translation, outcome, shares, lostHosts: ["test.example.com"] };
+  const text = planText(
+    { ...facts, sources: [], routine: [], orphans: [], isOneHost: false },
     true,
   );
-  t.strictSame([changes, objects, harms, forkOf], [[], [], [], "shop"]);
+  t.match(text, /^Project shop-test, a sealed fork of shop, from/);
+  t.notMatch(text, /Shared with|Cannot fail over|No longer served|Open on every|backup/);
 });
 
 t.test("all tasks run on the fork's node, without schedules and backups", async t => {
