@@ -20,7 +20,7 @@ services:
     restart: always
     command: sh -c "\${SETUP:-true} && echo serving && exec httpd -f -p 8000 -h /data"
     ports: ["8080:8000"]
-    volumes: ["data:/data", "./robots.txt:/etc/robots.txt:ro"]
+    volumes: ["data:/data", "./uploads:/uploads", "./robots.txt:/etc/robots.txt:ro"]
     secrets: [token]
     labels: { swarmd.host: "shop.example.com:8000" }
     depends_on: { migrate: { condition: service_completed_successfully } }
@@ -67,11 +67,11 @@ t.test("a fork has production's data, and leaves production alone", { skip }, as
   t.teardown(() => authority.stop());
   await sh(`echo "${m1.addr} shop.example.com test.example.com" >>/etc/hosts`);
   await must(m1, "edge", "on", ...authority.flags);
-  await mkdir(dir);
+  await mkdir(join(dir, "uploads"), { recursive: true });
   const files = { "compose.yaml": FILE, "robots.txt": "robots\n", token: "secret\n" };
   for (const [name, text] of Object.entries(files)) await writeFile(join(dir, name), text);
   await sh("swarmd compose up", dir);
-  await inWeb("shop", "echo first >/data/orders");
+  await inWeb("shop", "echo first >/data/orders; echo picture >/uploads/a");
 
   await t.test("it needs no checkout and no bucket, and repeats no migration", async t => {
     t.match(await sh(fork), /release 1 of shop.*watcher is left out.*shop-test works, after/s);
@@ -95,7 +95,10 @@ curl -s --retry 20 --retry-delay 1 --retry-all-errors http://127.0.0.1:9000/orde
   await t.test("production's unchanged file deploys into it", async t => {
     await sh("swarmd compose -p shop-test up", dir);
     t.equal(await inWeb("shop-test", "cat /data/orders /data/runs"), "first\nran\n");
-    t.notMatch(await sh("swarmd service ls --filter name=shop-test"), /8080|watcher/);
+    t.equal(await inWeb("shop-test", "cat /uploads/a"), "picture\n");
+    const services = await sh("swarmd service ls --filter name=shop-test");
+    t.match(services, "1/1 completed");
+    t.notMatch(services, /8080|watcher/);
   });
 
   await t.test("a failed start names the look-ups", async t => {

@@ -72,3 +72,8 @@ export function runKey({ spec, jobIteration }: Service): string {
 export function isUndone(service: Service): boolean {
   return service.undoneRun !== undefined && service.undoneRun === runKey(service);
 }
+
+/** Whether the job's present run is left out, because the data of its fork has that work already. */
+export function skipsRun({ skipsFirstRun, jobIteration }: Service): boolean {
+  return skipsFirstRun === true && jobIteration === 0;
+}

@@ -378,7 +378,7 @@ export interface Service extends RowMeta {
   readonly scaledTo?: number | null;
   /** Identifies a run of this job whose effects a restore of data has discarded. Read it with `isUndone`. */
   readonly undoneRun?: string;
-  /** For a job of a fork: the copied data has the work of its first run, which is therefore left out. */
+  /** For a job of a fork: the copied data has the work of its first run, which is left out (`skipsRun`). */
   readonly skipsFirstRun?: true;
   /** Set if one of its sites used to work, and now turns nearly all visitors away, as with the status 400. */
   readonly lockout?: Lockout | null;

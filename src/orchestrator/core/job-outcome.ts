@@ -1,4 +1,5 @@
 import { NO_IDS } from "../../base/ids.ts";
+import { skipsRun } from "../../model/service/code.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { isPlacedNowhere } from "../../model/service/stopped-spec.ts";
 import { completionsOf, isStoppedOnNodes } from "../../model/service/stopping.ts";
@@ -24,9 +25,8 @@ interface JobSize {
  */
 export function jobSize(service: Service): JobSize {
   const { mode, schedule, concurrent } = readService(service.spec);
-  const isSkipped = service.skipsFirstRun === true && service.jobIteration === 0;
   if (mode !== "replicated")
-    return { firstSlot: 0, concurrent, total: isSkipped ? 0 : completionsOf(service) };
+    return { firstSlot: 0, concurrent, total: skipsRun(service) ? 0 : completionsOf(service) };
   const replicas = schedule?.replicas ?? 1;
   return { firstSlot: 1, concurrent: replicas, total: replicas };
 }

@@ -1,3 +1,4 @@
+import { skipsRun } from "../../../model/service/code.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { isScheduled } from "../../../model/service/schedule-state.ts";
 import {
@@ -31,8 +32,9 @@ export function serviceStatus(view: StateView, service: Service): ServiceStatus 
     counts.add(task, isSilent(view.table("nodes").get(task.nodeId)?.status.state));
   }
   const { ready: running, notReady, completed, wanted } = counts;
-  const { mode, concurrent } = readService(service.spec);
+  const { mode, concurrent, completions } = readService(service.spec);
   // Docker counts the tasks of a job even after they have completed.
   const desired = mode === "replicated-job" ? concurrent : (fixedReplicas(service) ?? wanted);
-  return { running, notReady, desired, completed: job ? completed : 0 };
+  const done = skipsRun(service) ? completions : completed;
+  return { running, notReady, desired, completed: job ? done : 0 };
 }
