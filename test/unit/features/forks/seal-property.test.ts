@@ -7,7 +7,7 @@ import { withMounts, withNetworks } from "../../../../src/model/service/edit-spe
 import { hostPathOf, isInside } from "../../../../src/model/service/host-paths.ts";
 import { readService } from "../../../../src/model/service/read-service.ts";
 import { projectSpec } from "../../../support/project-cluster.ts";
-import { assertProperty } from "../../../support/properties.ts";
+import { assertProperty, type ValueOf } from "../../../support/properties.ts";
 import { SealedCluster } from "../../../support/sealed-cluster.ts";
 
 const FORK = "shop-test";
@@ -46,7 +46,7 @@ const service = fc.record({
   mounts: fc.array(fc.tuple(storage, fc.boolean()), { maxLength: 3 }),
   networks: fc.oneof(
     { weight: 5, arbitrary: fc.subarray(["shop_default", "proxy"]) },
-    { weight: 1, arbitrary: fc.constantFrom(["host"], ["none"], ["bridge"]) },
+    { weight: 1, arbitrary: fc.constantFrom<string[]>(["host"], ["none"], ["bridge"]) },
   ),
   labels: fc.subarray([
     ["swarmd.host", "shop.example.com"],
@@ -58,6 +58,8 @@ const service = fc.record({
   ] as const),
   port: fc.constantFrom(0, 8080),
 });
+/** A request of which all is left out is refused. */
+const PLAIN: ValueOf<typeof service> = { mounts: [], networks: [], labels: [], port: 0 };
 
 t.test(
   "no request shares storage or a network with production, and sealing twice changes nothing",
@@ -70,7 +72,7 @@ t.test(
       async (forms, host) => {
         const cluster = new SealedCluster({
           host,
-          volumes: [{ from: `shop:${COPIED}`, bytes: 1 }],
+          volumes: [{ from: `shop:${COPIED}`, bytes: 1, source: { nodeId: "n1" } }],
         });
         await cluster.turnEdgeOn();
         for (const Name of ["shop_default", "proxy"])
@@ -78,26 +80,24 @@ t.test(
             id: cluster.newId(),
             spec: { Name, Driver: "overlay" },
           });
-        const Services = [{ mounts: [], networks: [], labels: [], port: 0 }, ...forms].map(
-          (form, i): NamedSpec => {
-            const labels = Object.fromEntries(
-              form.labels.map(([key, value]) => [
-                key,
-                key === "swarmd.host" ? `${value}/${i}` : value,
-              ]),
-            );
-            const spec = { ...projectSpec("", { labels, port: form.port }), Name: `shop_s${i}` };
-            const mounts = form.mounts.map(([mount, ReadOnly], j) => ({
-              ...mount,
-              ReadOnly,
-              Target: `/m${j}`,
-            }));
-            return withNetworks(
-              withMounts(spec, mounts),
-              form.networks.map(Target => ({ Target })),
-            );
-          },
-        );
+        const Services = [PLAIN, ...forms].map((form, i): NamedSpec => {
+          const labels = Object.fromEntries(
+            form.labels.map(([key, value]) => [
+              key,
+              key === "swarmd.host" ? `${value}/${i}` : value,
+            ]),
+          );
+          const spec = { ...projectSpec("", { labels, port: form.port }), Name: `shop_s${i}` };
+          const mounts = form.mounts.map(([mount, ReadOnly], j) => ({
+            ...mount,
+            ReadOnly,
+            Target: `/m${j}`,
+          }));
+          return withNetworks(
+            withMounts(spec, mounts),
+            form.networks.map(Target => ({ Target })),
+          );
+        });
         await cluster.deploy(FORK, { Services });
         const stored = cluster.specsOf(FORK);
         deployments += stored.length - 1;

@@ -47,7 +47,7 @@ async function translated(t: Test, name: string) {
 
 /** The golden file runs in production, and its fork has a copy of one directory. */
 async function forked(t: Test) {
-  const volumes = [{ from: "shop:/srv/shop/files", bytes: 1 }];
+  const volumes = [{ from: "shop:/srv/shop/files", bytes: 1, source: { nodeId: "n1" } }];
   const cluster = new SealedCluster({ host: "test.example.com", volumes });
   await cluster.turnEdgeOn();
   // A part of a directory is a subpath of its volume, which Engines have since version 26.
