@@ -81,7 +81,8 @@ function objectUnder(view: StateView, project: string): string | undefined {
 export function whyOutOfReach(view: StateView, { id, nodeId }: Fork): string | null {
   if (view.table("nodes").get(nodeId)?.status.state !== "down") return null;
   const node = nodeHostname(view, nodeId);
-  return `${node} has the data of ${id}, and is down. If it is permanently lost: swarmd node rm --force ${node}`;
+  const remedy = `If it is permanently lost: swarmd node rm --force ${node}`;
+  return `${node} has the data of ${id}, and is down. ${remedy}`;
 }
 
 /** A refresh must remove the earlier copy first. */

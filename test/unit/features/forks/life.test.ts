@@ -8,6 +8,7 @@ import { EDGE_ID } from "../../../../src/model/state/edge.ts";
 import { releasesOf } from "../../../../src/model/state/releases.ts";
 import { STACK_LABEL } from "../../../../src/model/state/stack-names.ts";
 import { NO_TIMEOUT } from "../../../support/eventually.ts";
+import { exactly } from "../../../support/exactly.ts";
 import { ForkCluster } from "../../../support/fork-cluster.ts";
 import { OPERATIONS } from "../../../support/operations.ts";
 import { projectSpec, type ServiceForm } from "../../../support/project-cluster.ts";
@@ -82,9 +83,12 @@ t.test("a fork gets the services, secrets and data, and runs no migration again"
   t.strictSame(shop.started.toSorted(), ["db:1", "web:1"]);
   t.strictSame(statesOf(shop), ["deployed"]);
   t.equal(secretOf(shop, "shop-test_key"), "key");
-  t.hasStrict(await shop.call("fork.list", {}), [
-    { name: "shop-test", of: "shop", state: "started", node: "n2", bytes: 1_000, release: 1 },
-  ]);
+  t.match(
+    await shop.call("fork.list", {}),
+    exactly([
+      { name: "shop-test", of: "shop", state: "started", node: "n2", bytes: 1_000, release: 1 },
+    ]),
+  );
 });
 
 t.test("the unchanged file changes nothing in a fork, and a new migration runs", async t => {
@@ -113,7 +117,7 @@ t.test("finished scripts, global jobs and stopped services do not run", async t 
 t.test("a service that could escape is left out, with its secrets", async t => {
   const watcher = { bind: "/var/run/docker.sock", secret: "shop_root" };
   const shop = await production(t, { ...SHOP, watcher });
-  t.match((await shop.fork()).leftOut, { length: 1, 0: { service: "shop_watcher" } });
+  t.match((await shop.fork()).leftOut, exactly([{ service: "shop_watcher" }]));
   await shop.run();
   t.strictSame(runsOf(shop), RUNS);
   t.equal(secretOf(shop, "shop-test_root"), "");
