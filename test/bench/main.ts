@@ -18,6 +18,13 @@ const BENCHES: Readonly<Record<BenchName, { readonly what: string; load(): Promi
       process.exitCode = await benchUndo(process.argv.slice(3));
     },
   },
+  forks: {
+    what: "compose fork of PostgreSQL beside visitors, and a script that exports a backup ([--write])",
+    load: async () => {
+      const { benchForks } = await import("./forks.ts");
+      process.exitCode = await benchForks(process.argv.slice(3));
+    },
+  },
   django: {
     what: "a one-line release of examples/django beside a visitor ([--peer]: docker compose too)",
     load: async () => {

@@ -44,6 +44,7 @@ export function benchNeeds(args: string[]) {
     "control-plane": [],
     django: [...IMAGES, PROXY, programs(["restic", "rsync"]), ...(peer ? [COMPOSE] : [])],
     everyday: [...IMAGES, PROXY, programs(["restic", "rsync"]), COMPOSE, ...(ssh ? [SSHD] : [])],
+    forks: [...IMAGES, programs(["restic", "rsync"])],
     history: [...LAB, PROXY],
     raft: [],
     releases: [...IMAGES, PROXY, programs(["restic", "rsync"]), ...(peer ? [COMPOSE] : [])],

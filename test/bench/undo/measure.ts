@@ -29,7 +29,7 @@ export interface UndoOptions {
 export type Figures = Map<string, number[]>;
 
 /** Rows of 1 kB that are stored in place, and compress by half. */
-function filling(mb: number): readonly string[] {
+export function filling(mb: number): readonly string[] {
   const text = "(SELECT string_agg(md5(n || '.' || i), '') FROM generate_series(1, 30) i)";
   // A short log keeps the volume at the size of the table. An unlogged table would be empty after a restore.
   return [
