@@ -6,6 +6,7 @@ import { findNode, nodeHostname } from "../../../control/core/lookup.ts";
 import { operation } from "../../../control/operation.ts";
 import { nodeRemoval } from "../../../control/ops/nodes/nodes.ts";
 import type { RecoveryView, RestoreView } from "../../../model/answers/bucket-views.ts";
+import { forkOwning } from "../../../model/forks/seal-check.ts";
 import { BACKED_UP_AT_ONCE, type BackupPart } from "../../../model/node/backup-work.ts";
 import type { DiskAmount, MeasuredVolume, VolumeReport } from "../../../model/node/volume-work.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -261,8 +262,10 @@ async function recover(
   const removed = old.map(({ id }) => nodeHostname(view, id)).sort();
   const isOld = (nodeId: string): boolean =>
     !nodeOf(view, nodeId) || old.some(({ id }) => id === nodeId);
+  // A fork has no backups, so the recovery does not wait for it. It stays sealed until its refresh.
+  const names = keptNames(view).filter(name => !forkOwning(view, name));
   const { missing = [], bound = [] } = Object.groupBy(
-    keptNames(view).filter(name => homesOf(view, name).every(({ nodeId }) => isOld(nodeId))),
+    names.filter(name => homesOf(view, name).every(({ nodeId }) => isOld(nodeId))),
     name => (isBound(view, name) ? "bound" : "missing"),
   );
   if (!isPlan) {
@@ -284,8 +287,8 @@ async function recover(
   });
   // The services whose constraints no ready node meets.
   const unmet = [...view.table("services").all()].flatMap(({ spec, pendingDelete }) => {
-    const { name: service, placement } = readService(spec);
-    if (pendingDelete || ready.some(placement.meets)) return [];
+    const { name: service, placement, forkOf } = readService(spec);
+    if (pendingDelete || forkOf !== null || ready.some(placement.meets)) return [];
     return { service, constraints: placement.constraintTexts };
   });
   const lost = missing.map(name => ({

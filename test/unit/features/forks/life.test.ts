@@ -2,6 +2,7 @@ import t, { type Test } from "tap";
 import { showResult } from "../../../../src/control/access/rules.ts";
 import { objectNamed } from "../../../../src/control/core/services/versions.ts";
 import { nodeRemoval } from "../../../../src/control/ops/nodes/nodes.ts";
+import { RESTORE_OPERATIONS } from "../../../../src/features/backups/ops/volume-restore.ts";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
 import type { Fork } from "../../../../src/model/forks/fork.ts";
 import { EDGE_ID } from "../../../../src/model/state/edge.ts";
@@ -240,6 +241,26 @@ t.test("down keeps the seal, and a fork outlasts its production", async t => {
   await shop.run();
   t.strictSame(runsOf(shop), []);
   t.hasStrict(rowOf(shop), { state: "started" });
+});
+
+t.test("a restored cluster keeps the seal, and does not wait for the data of a fork", async t => {
+  const shop = await withFork(t);
+  const access = { address: "/mnt/backups", credentials: {}, password: "" };
+  shop.store.put({
+    op: "create",
+    table: "bucket",
+    row: { id: "bucket", ...access, isPaused: true },
+  });
+  shop.setNode("n2", "down", "active");
+  const members = { ...shop.context().members, managers: () => [] };
+  const { run } = RESTORE_OPERATIONS["bucket.recover"];
+  const { lost, unmet } = await run({ ...shop.context(), members }, { isPlan: false });
+  t.match(lost, exactly([{ name: "shop_data" }]));
+  t.match(unmet, exactly([{ service: "shop_db" }]));
+  t.hasStrict(rowOf(shop), { state: "started" });
+  await shop.call("fork.remove", { name: "shop-test" });
+  await shop.run();
+  t.equal(rowOf(shop), undefined);
 });
 
 t.test("a leader may die before any step of a copy, a refresh or a removal", async t => {
