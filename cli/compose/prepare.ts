@@ -140,9 +140,15 @@ function seenOf(
   return new Map(
     specs
       .filter(spec => readService(spec).isCompose)
-      .map(({ Name = "", UpdateConfig }) => [
+      .map(({ Name = "", UpdateConfig, TaskTemplate: task }) => [
         Name,
-        { startsFirst: UpdateConfig?.Order === "start-first", listening: ports.get(Name) },
+        {
+          startsFirst: UpdateConfig?.Order === "start-first",
+          isCheckedWithoutRestarts:
+            task?.RestartPolicy?.Condition === "none" &&
+            task.ContainerSpec?.Healthcheck?.Test?.[0]?.startsWith("CMD") === true,
+          listening: ports.get(Name),
+        },
       ]),
   );
 }

@@ -5,6 +5,7 @@ import { IMAGE_VOLUMES_LABEL } from "../../../src/model/service/options/compose.
 import { isStep } from "../../compose-file/core/depends-on.ts";
 import type { ComposeFile, ComposeService } from "../../compose-file/core/model.ts";
 import type { Differ } from "./notes.ts";
+import type { Seen } from "./project.ts";
 import { declaresRequests, hasHealthCheck } from "./requests.ts";
 import {
   isDependency,
@@ -48,6 +49,7 @@ function restartsAnyway(
   service: ComposeService,
   file: ComposeFile,
   image: ImageVolumes,
+  seen: Seen | undefined,
 ): boolean {
   if (statedRestart(service) !== "" || !isLongRunning(service)) return false;
   const settings = settingsOf(service, { [IMAGE_VOLUMES_LABEL]: imageVolumesText(image) });
@@ -56,7 +58,10 @@ function restartsAnyway(
     keepsData: settings.stateful || serverOf(settings) !== undefined,
   };
   // A check is for a program that keeps running, and `swarmd.live` stops a task in order to restart it.
-  const isChecked = hasHealthCheck(service) || settings.checks.live !== undefined;
+  // STORED(0.8): a worker's health check gave no restarts, and an unchanged file must change nothing.
+  const isChecked =
+    (hasHealthCheck(service) && !seen?.isCheckedWithoutRestarts) ||
+    settings.checks.live !== undefined;
   return isChecked || hasCallers(settings, signs) || declaresRequests(service);
 }
 
@@ -88,6 +93,7 @@ export function withLifecycles(
   file: ComposeFile,
   differ: Differ,
   imageOf: (service: string) => ImageVolumes,
+  seenOf: (service: string) => Seen | undefined,
 ): ComposeFile {
   const dependencies = servicesOf(file).flatMap(([, { depends_on = [] }]) => depends_on);
   const awaited = new Set(
@@ -97,7 +103,9 @@ export function withLifecycles(
     isStep(file, name) || isJob(service) ? asStep(service) : service,
   );
   const servers = servicesOf(stepped)
-    .filter(([name, service]) => restartsAnyway(name, service, stepped, imageOf(name)))
+    .filter(([name, service]) =>
+      restartsAnyway(name, service, stepped, imageOf(name), seenOf(name)),
+    )
     .map(([name]) => name);
   if (servers.length > 0)
     differ(`servers without restart start again after a failure: ${servers.join(", ")}`);

@@ -9,6 +9,8 @@ import { innerName } from "./names.ts";
 export interface Seen {
   /** The order of updates in its spec. */
   readonly startsFirst: boolean;
+  /** Its spec has a health check, and no restarts. */
+  readonly isCheckedWithoutRestarts?: boolean;
   /** As in `ServiceProgress`. */
   readonly listening?: readonly number[] | undefined;
 }

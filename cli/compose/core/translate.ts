@@ -254,10 +254,14 @@ export function translate(
     differ,
     imageOf: sourceOf,
   });
+  const seen = (service: string) => project.seen?.get(fullName(project, service));
   const ties = hostTies(
     withLabels(
-      withLifecycles(withNetworks(withHooks(owned, project), project, differ), differ, service =>
-        readyOf(sourceOf(service)),
+      withLifecycles(
+        withNetworks(withHooks(owned, project), project, differ),
+        differ,
+        service => readyOf(sourceOf(service)),
+        seen,
       ),
       differ,
     ),
@@ -269,7 +273,7 @@ export function translate(
     reorders,
   } = withUpdateOrders(ties.file, {
     builtImage: service => (built.has(sourceOf(service)) ? sourceOf(service) : null),
-    seen: service => project.seen?.get(fullName(project, service)),
+    seen,
   });
   differences.push(...staticFrontLines(whole));
   const others = Object.keys(whole.services).filter(name => !project.selected.has(name));

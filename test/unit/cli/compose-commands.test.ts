@@ -95,6 +95,20 @@ t.test("a service that is seen to listen gets its new order only with new tasks"
   t.equal(await orderAfter([{ name: "shop_web", before, after }]), "start-first");
 });
 
+t.test("a worker that was deployed with a health check and without restarts gets none", async t => {
+  const files = {
+    "compose.yaml": "name: shop\nservices: {web: {image: web, healthcheck: {test: pgrep php}}}",
+  };
+  const conditionAfter = async (ContainerSpec: object): Promise<string | undefined> => {
+    const TaskTemplate = { ContainerSpec, RestartPolicy: { Condition: "none" } };
+    const specs = [{ Name: "shop_web", Labels: { "swarmd.compose": "true" }, TaskTemplate }];
+    const { sent } = await compose(t, "up -d", { [STACK]: { ...STATUS, specs } }, files);
+    return /"Condition":"([\w-]+)"/.exec(JSON.stringify(sent))?.[1];
+  };
+  t.equal(await conditionAfter({ Healthcheck: { Test: ["CMD-SHELL", "pgrep php"] } }), "none");
+  t.equal(await conditionAfter({}), "on-failure", "the check is new");
+});
+
 t.test("the plan says what Docker's socket does not show", async t => {
   t.match((await compose(t, "up --dry-run")).out, /service proxy: Docker's socket shows only/);
 });
