@@ -22,7 +22,13 @@ import type {
   ReleaseFields,
   ReleaseState,
 } from "../../../model/state/release-rows.ts";
-import { currentOf, fallbackOf, hasFailedLate, releasesOf } from "../../../model/state/releases.ts";
+import {
+  currentOf,
+  fallbackOf,
+  hasFailedLate,
+  isUnproven,
+  releasesOf,
+} from "../../../model/state/releases.ts";
 import { authorOf } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { dataHistory } from "../../backups/core/project-record.ts";
@@ -144,10 +150,12 @@ function outsideRelease(moment: Moment, stack: string, neverWorked: readonly str
   let state: ReleaseState = "deployed";
   if (progress) state = "failed";
   else if (unproven.length > 0) state = "replaced";
-  const { files } = currentOf(releases) ?? {};
+  const { files, sites } = currentOf(releases) ?? {};
   const release: NewRelease = {
     origin: "outside",
     ...(files && { files }),
+    // The sites that the current release has left in maintenance have not answered for this one either.
+    ...(sites?.unproven && { sites }),
     by: outside.by,
     ...(outside.keptFrom && { keptFrom: outside.keptFrom }),
     services,
@@ -165,7 +173,8 @@ function outsideRelease(moment: Moment, stack: string, neverWorked: readonly str
 
 /**
  * `target` plus the changes that other clients have made since, which an automatic rollback must not
- * undo. The exception is a change that did not work, and that a later release has replaced.
+ * undo. The exceptions are a change that did not work, and that a later release has replaced, and the
+ * services of an unproven release on which the changes were made.
  */
 export function withOutsideChanges(releases: readonly Release[], target: Release): Release {
   const found = releases.findLast(
@@ -175,12 +184,28 @@ export function withOutsideChanges(releases: readonly Release[], target: Release
   const later = releases.filter(({ number }) => number > found.number);
   const isReplaced = (name: string): boolean =>
     later.some(release => release.watched.includes(name) || !byName(release.services).has(name));
-  const dropped = found.watched.filter(isReplaced);
+  const skipped = releases.filter(
+    release =>
+      release.number > target.number &&
+      release.number < found.number &&
+      release.origin !== "outside" &&
+      isUnproven(release) &&
+      isUnproven(found),
+  );
+  const dropped = [
+    ...found.watched.filter(isReplaced),
+    ...skipped.flatMap(({ watched }) => watched),
+  ];
+  const removed = target.services.filter(
+    ({ Name }) =>
+      !byName(found.services).has(Name) &&
+      skipped.some(({ services }) => !byName(services).has(Name)),
+  );
   const proven = byName(target.services);
   const services = found.services.flatMap(spec =>
     dropped.includes(spec.Name) ? (proven.get(spec.Name) ?? []) : spec,
   );
-  return { ...target, services };
+  return { ...target, services: [...services, ...removed] };
 }
 
 interface AddedRelease extends Omit<NewRelease, "state" | "dataBefore"> {

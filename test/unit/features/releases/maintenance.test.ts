@@ -169,6 +169,18 @@ t.test("a rollback skips unproven releases, however many there are", async t => 
   t.equal(shop.states.at(-1), "back to 1");
 });
 
+t.test("an outside change does not make an unproven release the way back", async t => {
+  const shop = await Shop.afterRelease(502);
+  const { world } = shop;
+  await world.update("db", spec => withImage(spec, "db:2"));
+  await world.run(30);
+  await world.deploy({ image: "app:500" }, "db:2");
+  await world.finish();
+  await shop.open(90);
+  t.strictSame(shop.states, ["deployed", "unproven", "unproven", "back to 1"]);
+  t.strictSame(new Set(world.runs()), new Set(["db db:2", "web app:200"]));
+});
+
 t.test("a release that follows the maintenance at once proves the previous one", async t => {
   const shop = await Shop.afterRelease(201);
   shop.isDown = false;
