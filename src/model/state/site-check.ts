@@ -169,6 +169,8 @@ export interface ReleaseSites {
   readonly isOpen: boolean;
   /** What the release waits for. After its end: the sites that do not work, but did not count against it. */
   readonly notes?: readonly string[];
+  /** Set while the release waits only to see whether closed pages stay closed. */
+  readonly isClosing?: true;
   /** When the new tasks of the release's switch last failed a check. */
   readonly failedTryAtMs?: number;
   /** A site has missed the deadline, and the release goes on waiting, because data may be migrating. */
@@ -178,7 +180,7 @@ export interface ReleaseSites {
   readonly blame?: Blame;
   /** The sites that gave 2xx before the release, and now redirect elsewhere, or give 401 or 429. */
   readonly turnedAway?: readonly { readonly service: string; readonly reason: string }[];
-  /** The sites that were in maintenance at the end of the release, and have not answered since. */
+  /** The sites that were in maintenance when the release began or ended, and have not answered since. */
   readonly inMaintenance?: readonly string[];
   /** Set while the release is not proven because of them. Their errors can roll it back until `untilMs`. */
   readonly unproven?: { readonly untilMs: number };

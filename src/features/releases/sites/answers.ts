@@ -14,10 +14,12 @@ import {
   NO_ANSWER,
   type SiteAnswer,
   type SiteCheck,
+  UNAVAILABLE,
 } from "../../../model/state/site-check.ts";
 import { isSupported } from "../../../model/state/versions.ts";
 import { type StateView, specOfTask } from "../../../model/state/view.ts";
 import type { DutyDeps } from "../../../state/on-changes.ts";
+import { sitesBehindPage } from "./core/maintenance.ts";
 
 /**
  * Has nodes send HTTP requests (*checks*) to their tasks, and returns the statuses. A *site* is a host
@@ -135,7 +137,7 @@ export function sitesOfStack(view: StateView, stack: string): readonly Service[]
   return servicesOfStack(view, stack).filter(({ spec }) => judgedSites(view, spec).length > 0);
 }
 
-interface ServiceAnswers {
+export interface ServiceAnswers {
   readonly service: Service;
   readonly answers: readonly CheckResult[];
 }
@@ -153,4 +155,22 @@ export async function askStack(
   return all.includes(null)
     ? null
     : services.map((service, i) => ({ service, answers: all[i] ?? [] }));
+}
+
+/** The sites that are in maintenance now, and those of `earlier` that have given no good answer yet. */
+export function sitesInMaintenance(
+  view: StateView,
+  all: readonly ServiceAnswers[],
+  earlier: readonly string[],
+): readonly string[] {
+  const isPending = ({ check, status }: CheckResult): boolean =>
+    status === UNAVAILABLE || (!isAnswer(status) && earlier.includes(check.site));
+  return all.flatMap(({ service, answers }) => {
+    // Another name of the same program may have answered.
+    const answered = answeredSites(view, service, answers);
+    return [
+      ...answers.filter(isPending).map(({ check }) => check.site),
+      ...sitesBehindPage(view, service).filter(site => !answered.includes(site)),
+    ];
+  });
 }

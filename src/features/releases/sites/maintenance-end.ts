@@ -47,7 +47,7 @@ export function awaitsMaintenanceEnd(
   view: StateView,
   { id, stack, state, sites }: Release,
 ): boolean {
-  if (sites?.inMaintenance === undefined || sites.failure) return false;
+  if (sites?.inMaintenance === undefined || sites.isOpen || sites.failure) return false;
   const isRunning = state === "deploying" || state === "deployed";
   return isRunning && releasesOf(view, stack).at(-1)?.id === id;
 }

@@ -27,14 +27,13 @@ import {
   NO_ANSWER,
   type ReleaseSites,
   showsLockout,
-  UNAVAILABLE,
 } from "../../../model/state/site-check.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { mayBeMigrating } from "../../../orchestrator/core/migrations.ts";
 import { isDisturbed, lastStartMs } from "../../edge/core/disturbance.ts";
 import { askLatestTraffic, type LatestTraffic, trafficOf } from "../../edge/core/site-traffic.ts";
-import { answeredSites, askStack, type CheckResult } from "./answers.ts";
-import { asUnproven, provenBefore, sitesBehindPage } from "./core/maintenance.ts";
+import { askStack, type CheckResult, type ServiceAnswers, sitesInMaintenance } from "./answers.ts";
+import { asUnproven, provenBefore } from "./core/maintenance.ts";
 import type { JudgeDeps } from "./update-judge.ts";
 
 /**
@@ -94,26 +93,20 @@ export class ReleaseEnding {
     });
     const judged = withFindings(before, all === null ? [SILENT_HOST] : findings);
     const next =
-      judged.isOpen || judged.failure ? judged : this.#withMaintenance(release, judged, all ?? []);
+      judged.isOpen || judged.failure ? judged : this.#withMaintenance(release, judged, all);
     return deepEqual(next, before) ? null : next;
   }
 
   /** Adds the sites that could not be judged, because they are in maintenance (core/maintenance.ts). */
   #withMaintenance(
     release: Release,
-    sites: ReleaseSites,
-    all: readonly { readonly service: Service; readonly answers: readonly CheckResult[] }[],
+    { inMaintenance: earlier = [], ...sites }: ReleaseSites,
+    all: readonly ServiceAnswers[] | null,
   ): ReleaseSites {
     const { store, clock } = this.#deps;
     const { view } = store;
-    const inMaintenance = all.flatMap(({ service, answers }) => {
-      // Another name of the same program may have answered.
-      const answered = answeredSites(view, service, answers);
-      return [
-        ...answers.filter(({ status }) => status === UNAVAILABLE).map(({ check }) => check.site),
-        ...sitesBehindPage(view, service).filter(site => !answered.includes(site)),
-      ];
-    });
+    // A maintenance may end while the release is still deploying. Its site has no baseline for the errors.
+    const inMaintenance = all ? sitesInMaintenance(view, all, earlier) : earlier;
     if (inMaintenance.length === 0) return sites;
     const next = { ...sites, inMaintenance };
     // If a rollback were unproven, the next failure would return to the release that the user has just left.
@@ -242,7 +235,7 @@ const SILENT_HOST: Finding = {
 
 /** Writes the findings into the release's `sites`. `isOpen` stays true while any finding says to wait. */
 function withFindings(
-  { overdue: _earlier, ...sites }: ReleaseSites,
+  { overdue: _earlier, isClosing: _wasClosing, ...sites }: ReleaseSites,
   findings: readonly Finding[],
 ): ReleaseSites {
   const first = (wanted: Finding["effect"]): ReleaseSites["failure"] => {
@@ -254,7 +247,18 @@ function withFindings(
   const blame = first("blame");
   if (failure) return { ...sites, isOpen: false, notes: [], failure };
   const awaited = overdue ?? first("wait");
-  if (awaited) return { ...sites, notes: [awaited.reason], ...(overdue && { overdue }) };
+  if (awaited) {
+    const isClosing = findings.every(
+      ({ effect, status = NO_ANSWER }) =>
+        (effect !== "wait" && effect !== "overdue") || isClosure(status),
+    );
+    return {
+      ...sites,
+      notes: [awaited.reason],
+      ...(overdue && { overdue }),
+      ...(isClosing && { isClosing }),
+    };
+  }
   const notes = findings.map(({ reason }) => reason);
   const isClosed = findings.some(
     ({ effect, status = NO_ANSWER }) => effect === "blame" && isClosure(status),

@@ -13,7 +13,7 @@ import {
 import type { StateView } from "../../../model/state/view.ts";
 import { stopsServices } from "../../../model/volumes/project-restores.ts";
 import { isWorking } from "../core/release-planner.ts";
-import { answeredSites, askStack, sitesOfStack } from "./answers.ts";
+import { answeredSites, askStack, sitesInMaintenance, sitesOfStack } from "./answers.ts";
 import { isNoteOn, provenBefore, withOpened } from "./core/maintenance.ts";
 import { awaitsMaintenanceEnd, judgeMaintenanceEnd } from "./maintenance-end.ts";
 import { isRollbackOrRestore, ReleaseEnding, SILENT_HOST_NOTE } from "./release-ending.ts";
@@ -120,7 +120,13 @@ async function askBaseline(
   const succeeded = inherited?.succeeded ?? [];
   // Sites that give no answer now, but whose last known answer was 2xx.
   const earlier = lastSucceeded(deps, release).filter(site => !answering.includes(site));
+  // A maintenance whose end could still have rolled the previous release back passes on to this one.
+  const { isOpen, unproven, inMaintenance: pending = [] } = replaced?.sites ?? {};
+  const isDue = isOpen || deps.clock.nowMs() < (unproven?.untilMs ?? 0);
+  const passedOn = isDue && replaced?.state !== "rolled back" ? pending : [];
+  const inMaintenance = sitesInMaintenance(view, all, passedOn);
   return {
+    ...(inMaintenance.length > 0 && { inMaintenance }),
     answered: [...new Set([...answered, ...answering])],
     succeeded: [...new Set([...succeeded, ...earlier, ...succeeding])],
     errorShares: Object.fromEntries(shares),

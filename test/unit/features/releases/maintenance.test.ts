@@ -102,6 +102,34 @@ t.test(
   },
 );
 
+t.test("a maintenance that ends while the release is deploying hides nothing", async t => {
+  for (const [status, state] of [
+    [201, "deployed"],
+    [500, "back to 2"],
+  ] as const) {
+    const shop = await Shop.start();
+    const { world } = shop;
+    const deploy = (image: string) => world.deploy({ image: "nginx" }, "db:1", { image });
+    world.protocol = "fastcgi";
+    await deploy("app:200");
+    await world.run(30);
+    shop.isDown = true;
+    await deploy(`app:${status}`);
+    await world.run(1);
+    t.ok(world.release?.switch);
+    await shop.open(90);
+    t.strictSame(shop.states, ["deployed", "deployed", state]);
+  }
+});
+
+t.test("a second broken release after the maintenance is not proven by the first", async t => {
+  const shop = await Shop.afterRelease(500);
+  await shop.open(20);
+  await shop.release(500, { attempt: "2" });
+  await shop.world.run(90);
+  t.strictSame(shop.states, ["deployed", "unproven", "back to 1"]);
+});
+
 t.test("the reverse proxy's maintenance page leaves a release unproven too", async t => {
   const shop = await Shop.start();
   shop.showPage(SITE, true);

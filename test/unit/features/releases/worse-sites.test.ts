@@ -79,6 +79,16 @@ t.test("a closure stays accepted when the label is removed again", async t => {
   }
 });
 
+t.test("a closure stays if its release is replaced at once by one that fails", async t => {
+  const world = await shop();
+  world.programs.set("app:500", () => 500);
+  await world.deploy({ image: "app:403" });
+  await world.run(40);
+  t.match(world.release, { state: "deploying", sites: { notes: exactly([/403/]) } });
+  await release(world, "app:500");
+  t.match(world.release, { state: "rolled back", returnsTo: 2 });
+});
+
 t.test("the rollback of a later release leaves a closed site closed", async t => {
   const world = await shop();
   world.programs.set("app:500", () => 500);

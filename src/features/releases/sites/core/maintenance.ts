@@ -36,7 +36,9 @@ export function provenBefore(view: StateView, { stack, number }: Release): Relea
 }
 
 function isParked(proven: Release | undefined, site: string): boolean {
-  return proven?.sites?.inMaintenance?.includes(site) === true;
+  const { inMaintenance = [], isOpen } = proven?.sites ?? {};
+  // A release that never had its last check knows only of the maintenance at its start.
+  return !isOpen && inMaintenance.includes(site);
 }
 
 export function isNoteOn(note: string, site: string): boolean {
