@@ -187,8 +187,9 @@ function addedFailures(
   const errors = canCap ? cappedCount(since) : traffic.errors;
   // The totals cover `TRAFFIC_MS`, so only a part of the requests came after a younger change.
   const requests = traffic.requests * (isFull ? 1 : Math.min(1, ageMs / TRAFFIC_MS));
-  const isMore = errors >= requests * Math.max(SHARE_MIN, RISE_FACTOR * shareBefore);
-  return isMore ? since : [];
+  const share = Math.max(SHARE_MIN, RISE_FACTOR * shareBefore);
+  // `requests` is only an estimate, and there cannot be more errors than requests.
+  return share <= 1 && errors >= requests * share ? since : [];
 }
 
 /**

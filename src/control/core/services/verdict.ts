@@ -336,7 +336,7 @@ function withStartDeadline(
   let { reason } = judgment;
   if (taskWithError) reason += ` (${taskProblemText(view, taskWithError)})`;
   else if (isWait(late.status.message)) reason += ` (${late.status.message})`;
-  else if (awaitsHealthCheck) reason += " (waits for its health check)";
+  else if (awaitsHealthCheck && !late.awaitedPorts) reason += " (waits for its health check)";
   const sinceMs = draft.deadlineFromMs([
     late.createdAtMs,
     late.assignedAtMs ?? 0,

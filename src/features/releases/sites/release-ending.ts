@@ -139,11 +139,10 @@ export class ReleaseEnding {
     // The errors of a failed try of the switch are over, since a later try has passed.
     const ageMs =
       clock.nowMs() - Math.max(lastStartMs(store.view, service), before.failedTryAtMs ?? 0);
-    const visitors = errorsOf(
-      traffic,
-      ageMs,
-      isDisturbed(store.view, service) ? undefined : shareBefore,
-    );
+    const isExcused = isDisturbed(store.view, service);
+    // A lost host is noticed late, and the errors until then must not begin a series.
+    if (isExcused) this.#health.delete(id);
+    const visitors = errorsOf(traffic, ageMs, isExcused ? undefined : shareBefore);
     const { effect, visitorErrors } = this.#observe(id, { visitors });
     const { paths } = visitorErrors ?? ("paths" in visitors ? visitors : {});
     if (effect !== "succeed" && paths !== undefined)

@@ -6,14 +6,23 @@ import type { Change } from "../../../model/state/change.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import { currentOf, fallbackOf, lastDownOf, releasesOf } from "../../../model/state/releases.ts";
 import {
+  isAnswer,
   isSuccessStatus,
   type ReleaseSites,
   type SiteCheck,
+  UNAVAILABLE,
 } from "../../../model/state/site-check.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { stopsServices } from "../../../model/volumes/project-restores.ts";
 import { isWorking } from "../core/release-planner.ts";
-import { answeredSites, askStack, sitesInMaintenance, sitesOfStack } from "./answers.ts";
+import {
+  answeredSites,
+  askStack,
+  type CheckResult,
+  type ServiceAnswers,
+  sitesInMaintenance,
+  sitesOfStack,
+} from "./answers.ts";
 import { isNoteOn, provenBefore, withOpened } from "./core/maintenance.ts";
 import { awaitsMaintenanceEnd, judgeMaintenanceEnd } from "./maintenance-end.ts";
 import { isRollbackOrRestore, ReleaseEnding, SILENT_HOST_NOTE } from "./release-ending.ts";
@@ -92,7 +101,7 @@ async function askBaseline(
   // A rollback or restore must not fail, so its sites count as new, and their errors are only warnings.
   if (isRollbackOrRestore(release))
     return { answered: [], succeeded: lastSucceeded(deps, release), errorShares: {}, isOpen: true };
-  const all = await askStack(deps, release.stack, signal);
+  const all = await askBefore(deps, release, signal);
   if (all === null) return null;
   const shares = all.map(({ service: { id, spec } }) => {
     const seen = deps.traffic.of(id);
@@ -132,6 +141,19 @@ async function askBaseline(
     errorShares: Object.fromEntries(shares),
     isOpen: true,
   };
+}
+
+/** A site that fails now is not judged, so a single timeout or 502 of one that has worked is not believed. */
+async function askBefore(
+  deps: JudgeDeps,
+  { stack }: Release,
+  signal: AbortSignal,
+): Promise<readonly ServiceAnswers[] | null> {
+  const first = await askStack(deps, stack, signal);
+  const isSurprise = ({ check, status }: CheckResult): boolean =>
+    !isAnswer(status) && status !== UNAVAILABLE && deps.pages.hasSucceeded(stack, check.site);
+  const isDoubtful = first?.some(({ answers }) => answers.some(isSurprise));
+  return isDoubtful ? askStack(deps, stack, signal) : first;
 }
 
 /** The answers before a release are those of the previous one, whose maintenance may have just ended. */

@@ -5,7 +5,7 @@ import { isOutdated, oldServers } from "../../../model/service/restarts.ts";
 import { siteChecks, siteKeys } from "../../../model/service/site-checks.ts";
 import { CONSEQUENCES } from "../../../model/sites/consequences.ts";
 import { nextHealth, type SiteHealth } from "../../../model/sites/health.ts";
-import { SETTLING_MS } from "../../../model/sites/thresholds.ts";
+import { BURST_MS, SETTLING_MS } from "../../../model/sites/thresholds.ts";
 import {
   errorsOfCanary,
   failingPaths,
@@ -88,6 +88,8 @@ export class UpdateJudge {
   #baseline: Baseline | null;
   /** The share of requests that failed before the update. */
   #shareBefore: number | undefined;
+  /** Since when the canary has been ejected. */
+  #ejectedAtMs: number | null = null;
 
   constructor(service: Service, deps: JudgeDeps) {
     this.#serviceAtStart = service;
@@ -222,16 +224,20 @@ export class UpdateJudge {
     const canary = view
       .tasksOfService(service.id)
       .find(task => task.specVersion >= firstVersionOfUpdate(service) && isServing(view, task));
-    if (canary === undefined || canary.siteFailure || isDisturbed(view, service)) return;
+    const isJudged = canary !== undefined && !canary.siteFailure && !isDisturbed(view, service);
+    this.#ejectedAtMs = isJudged && canary.ejection ? (this.#ejectedAtMs ?? clock.monoMs()) : null;
+    if (!isJudged) return;
     const ageMs = clock.nowMs() - lastStartMs(view, service) - SETTLING_MS;
     const visitors = errorsOfCanary(seen, { ageMs, shareBefore: this.#shareBefore });
     const { state } = nextHealth(undefined, { atMs: clock.monoMs(), visitors });
     const paths = failingPaths(failuresWithin(seen, ageMs));
-    // The canary also fails if it was ejected from the reverse proxy's rotation for failing its checks.
+    // The canary also fails if it stays ejected from the reverse proxy's rotation for failing its checks. A
+    // shorter time could be due to a backend whose lost host is not noticed yet.
+    const ejectedMs = clock.monoMs() - (this.#ejectedAtMs ?? clock.monoMs());
     const siteFailure =
       CONSEQUENCES[state].update === "fail"
         ? `several visitors have got errors since it started, most at ${paths}`
-        : canary.ejection;
+        : ejectedMs >= BURST_MS && canary.ejection;
     if (siteFailure) await this.#patch(canary, { siteFailure }, signal);
   }
 

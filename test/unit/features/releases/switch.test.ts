@@ -169,6 +169,14 @@ t.test("old tasks that fail briefly keep their place", async t => {
   t.ok(shop.errorMs <= 12_000, `errors for ${shop.errorMs} ms`);
 });
 
+t.test("one failed check before a release does not exempt the site", async t => {
+  const shop = await Shop.open("fastcgi");
+  const statuses = [502];
+  shop.world.eachStep = () => undefined;
+  shop.world.programs.set("app:1", ({ slot }) => (slot > 1 ? 502 : (statuses.pop() ?? 200)));
+  t.equal(await shop.release("api:500"), "rolled back");
+});
+
 t.test("the checks of a good release stay below a rate limit", async t => {
   const shop = await Shop.open("fastcgi");
   const { world } = shop;
