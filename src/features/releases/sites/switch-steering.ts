@@ -31,7 +31,13 @@ import { isDisturbed } from "../../edge/core/disturbance.ts";
 import { releaseProgressOf } from "../core/progress.ts";
 import { isWorking } from "../core/release-planner.ts";
 import { askStack, type CheckResult, type SitesDeps, sitesOfStack } from "./answers.ts";
-import { checkIntervalMs, firstSteering, nextSteering, type Steering } from "./core/steering.ts";
+import {
+  checkIntervalMs,
+  ENDING_MS,
+  firstSteering,
+  nextSteering,
+  type Steering,
+} from "./core/steering.ts";
 import { checkIn } from "./release-ending.ts";
 
 /** A short interval, because visitors may be getting errors, and the user's command is waiting. */
@@ -101,7 +107,7 @@ export class SwitchSteering {
         services.some(service => oldServers(view, service).length > 0) &&
         !lacksRoom(view, release, clock.nowMs()),
       areAllReady: services.every(service => hasAllSuccessors(view, service)),
-      isWorking: isWorkingBesideOld(view, release, open, clock.nowMs()),
+      isWorking: isWorkingBesideOld(view, release, open, clock.nowMs() + ENDING_MS),
       isDisturbed:
         sitesOfStack(view, release.stack).some(site => isDisturbed(view, site)) ||
         hasFreshDependency(view, services, clock.nowMs()),

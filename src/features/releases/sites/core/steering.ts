@@ -20,7 +20,7 @@ const CHECK_INTERVAL_MS = 1_500;
  * How long the release's last check waits for the old tasks to end. A proxy in the project may have kept
  * connections to them, which would hide a fault of the new tasks. Servers close these as they begin to stop.
  */
-const ENDING_MS = 500;
+export const ENDING_MS = 500;
 
 export interface SwitchFacts {
   readonly atMs: number;
@@ -28,7 +28,7 @@ export interface SwitchFacts {
   readonly isPossible: boolean;
   /** Whether each old task has a successor that is ready. */
   readonly areAllReady: boolean;
-  /** Whether all services of the release work, and have passed their monitor period. */
+  /** Whether all services of the release work, and their monitor period ends within `ENDING_MS`. */
   readonly isWorking: boolean;
   /** Whether a lost host or a starting service may explain a failure. */
   readonly isDisturbed: boolean;
