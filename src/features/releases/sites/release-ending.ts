@@ -59,6 +59,7 @@ export class ReleaseEnding {
   readonly #health = new Map<string, SiteHealth>();
   #sinceMs: number | null = null;
   #hasReadTraffic = false;
+  #failedAtMs = 0;
 
   constructor(deps: JudgeDeps) {
     this.#deps = deps;
@@ -88,7 +89,9 @@ export class ReleaseEnding {
       );
       // Judge the visitors only if all checks pass: an unchecked site may give errors on purpose, and a
       // failed check is already reported.
-      if (answers.length === 0 || !answers.every(({ status }) => isAnswer(status))) return own;
+      const isFailing = !answers.every(({ status }) => isAnswer(status));
+      if (isFailing) this.#failedAtMs = clock.nowMs();
+      if (answers.length === 0 || isFailing) return own;
       return [own, this.#visitorFinding(before, service, latest) ?? []].flat();
     });
     const judged = withFindings(before, all === null ? [SILENT_HOST] : findings);
@@ -136,9 +139,10 @@ export class ReleaseEnding {
     const traffic = latest
       ? trafficOf(store.view, service, latest.bySite)
       : this.#deps.traffic.of(id);
-    // The errors of a failed try of the switch are over, since a later try has passed.
+    // The errors from the time of a failed check are over, since a later check has passed.
     const ageMs =
-      clock.nowMs() - Math.max(lastStartMs(store.view, service), before.failedTryAtMs ?? 0);
+      clock.nowMs() -
+      Math.max(lastStartMs(store.view, service), before.failedTryAtMs ?? 0, this.#failedAtMs);
     const isExcused = isDisturbed(store.view, service);
     // A lost host is noticed late, and the errors until then must not begin a series.
     if (isExcused) this.#health.delete(id);
