@@ -6,11 +6,12 @@ import { whyEscapes } from "../../model/forks/escapes.ts";
 import { type Fork, type ForkedVolume, forkedVolumeName } from "../../model/forks/fork.ts";
 import { type ForkNames, isVolumeOfFork } from "../../model/forks/own-volumes.ts";
 import type { MeasuredVolume, VolumeReport } from "../../model/node/volume-work.ts";
-import { hostPathOf, isInside } from "../../model/service/host-paths.ts";
+import { hostPathOf } from "../../model/service/host-paths.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Release } from "../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../model/state/releases.ts";
 import type { StateView } from "../../model/state/view.ts";
+import { isInside } from "../../model/text/clean-path.ts";
 import { composeCommand } from "../../model/text/compose-commands.ts";
 import { awaitsRestore, backupOf } from "../../model/volumes/backups.ts";
 import {

@@ -1,16 +1,10 @@
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { powersOf } from "../service/claims.ts";
 import { withContainer } from "../service/edit-spec.ts";
-import {
-  hostPathOf,
-  isInside,
-  isOfTheSystem,
-  isOnAllHosts,
-  mayHaveData,
-} from "../service/host-paths.ts";
+import { hostPathOf, isOfTheSystem, isOnAllHosts, mayHaveData } from "../service/host-paths.ts";
 import { readService } from "../service/read-service.ts";
 import { predefinedName } from "../state/predefined-networks.ts";
-import { cleanPath } from "../text/clean-path.ts";
+import { cleanPath, isInside } from "../text/clean-path.ts";
 
 /**
  * Decides which services could leave the seal of a fork. It starts from all powers over a host, and excuses

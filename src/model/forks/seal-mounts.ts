@@ -1,8 +1,8 @@
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
-import { hostPathOf, isInside, isOfTheSystem, writtenPaths } from "../service/host-paths.ts";
+import { hostPathOf, isOfTheSystem, writtenPaths } from "../service/host-paths.ts";
 import { powerOfMount } from "../service/host-power.ts";
 import { STACK_LABEL } from "../state/stack-names.ts";
-import { cleanPath } from "../text/clean-path.ts";
+import { cleanPath, isInside } from "../text/clean-path.ts";
 import { directoryName, isDirectory, readDirectory } from "../volumes/directories.ts";
 import { staysReadOnly } from "./escapes.ts";
 import { type Fork, forkedVolumeName } from "./fork.ts";

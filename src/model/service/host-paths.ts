@@ -1,5 +1,5 @@
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
-import { cleanPath } from "../text/clean-path.ts";
+import { cleanPath, isInside } from "../text/clean-path.ts";
 import { readService } from "./read-service.ts";
 
 /** The paths of its host that a service mounts, and which of them hold users' data. */
@@ -35,11 +35,6 @@ const DATA_IN_THE_SYSTEM =
 
 /** The mode with which Docker Engine creates the missing source of a bind mount. */
 export const BIND_SOURCE_MODE = 0o755;
-
-/** Whether `path` is `directory`, or lies below it. */
-export function isInside(directory: string, path: string): boolean {
-  return directory === "/" || `${path}/`.startsWith(`${directory}/`);
-}
 
 /** Whether a write below one of the paths can change the other. */
 export function overlap(a: string, b: string): boolean {

@@ -7,3 +7,8 @@ export function cleanPath(path: string): string {
   }
   return `/${parts.join("/")}`;
 }
+
+/** Whether `path` is `directory`, or lies below it. */
+export function isInside(directory: string, path: string): boolean {
+  return directory === "/" || `${path}/`.startsWith(`${directory}/`);
+}

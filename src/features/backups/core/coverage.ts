@@ -3,12 +3,7 @@ import { MIB } from "../../../base/units.ts";
 import type { UnsavedData } from "../../../model/answers/bucket-views.ts";
 import type { Mount } from "../../../model/api/service-spec.ts";
 import { forkOwning } from "../../../model/forks/seal-check.ts";
-import {
-  hostPathOf,
-  isInside,
-  isOfTheSystem,
-  writtenPaths,
-} from "../../../model/service/host-paths.ts";
+import { hostPathOf, isOfTheSystem, writtenPaths } from "../../../model/service/host-paths.ts";
 import { isLocalFileSystem } from "../../../model/service/local-volumes.ts";
 import { OFF } from "../../../model/service/options/backup.ts";
 import { DATA_LABEL } from "../../../model/service/options/data.ts";
@@ -18,7 +13,7 @@ import { hostnameOf, type Service } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { runsAtLeast, runsOlder, whyNotYet } from "../../../model/state/versions.ts";
 import type { StateView } from "../../../model/state/view.ts";
-import { cleanPath } from "../../../model/text/clean-path.ts";
+import { cleanPath, isInside } from "../../../model/text/clean-path.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
 import {
   directoriesWrittenBy,

@@ -3,7 +3,7 @@ import type { Header, Pack } from "tar-stream";
 import { SwarmError } from "../../../base/errors.ts";
 import { MB } from "../../../base/units.ts";
 import type { TarEntry } from "../../../images/tar-entries.ts";
-import { isInside } from "../../../model/service/host-paths.ts";
+import { isInside } from "../../../model/text/clean-path.ts";
 import type { ReadPath } from "./image-reader.ts";
 
 /** Limits of one directory in one image. A start waits while all of it is read. */

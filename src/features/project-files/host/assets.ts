@@ -4,7 +4,7 @@ import type { Clock } from "../../../base/clock.ts";
 import { withDeadline } from "../../../base/deadline.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { DockerEngine } from "../../../engine/docker-engine.ts";
-import { isInside } from "../../../model/service/host-paths.ts";
+import { isInside } from "../../../model/text/clean-path.ts";
 import { asReadable } from "../../../system/files/tar-streams.ts";
 import { HOSTS_FILE } from "../../../worker/core/hosts-file.ts";
 import { RESOLVER_FILE } from "../../../worker/core/resolver-file.ts";

@@ -4,12 +4,11 @@ import { type EngineVolume, inspectVolume } from "../../../engine/volumes.ts";
 import { LeftOutError } from "../../../model/node/volume-work.ts";
 import {
   boundDevice,
-  isInside,
   isOfTheSystem,
   mayHaveData,
   overlap,
 } from "../../../model/service/host-paths.ts";
-import { cleanPath } from "../../../model/text/clean-path.ts";
+import { cleanPath, isInside } from "../../../model/text/clean-path.ts";
 import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import type { Engine } from "./folders.ts";
 

@@ -1,5 +1,5 @@
 import { refusal } from "../../api/validate-errors.ts";
-import { isInside } from "../host-paths.ts";
+import { isInside } from "../../text/clean-path.ts";
 import {
   type CheckedService,
   NO_CLAIMS,
