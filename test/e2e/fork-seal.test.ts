@@ -1,6 +1,6 @@
 import t from "tap";
 import type { LabHost } from "../lab/lab.ts";
-import { census, labUnavailable, must, startLab, until } from "../support/e2e.ts";
+import { api, census, labUnavailable, must, startLab, until } from "../support/e2e.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 import { inBackground, NAME_SERVER } from "../support/mock-servers.ts";
 import { PAGE } from "../support/overlay-rig.ts";
@@ -45,14 +45,14 @@ const get = (place: string): string => `wget -qO- http://${place}${PAGE}`;
 const lookUp = (name: string, server = ""): string => `nslookup -type=a ${name}. ${server}`;
 
 /** Production can use each of these ways. */
-function waysOut({ addr, addr6 }: LabHost): readonly string[] {
+function waysOut({ addr, addr6 }: LabHost, other: LabHost): readonly string[] {
   return [
     ...[MOCK.addr, `[${MOCK.addr6}]`, addr, `[${addr6}]`].map(host => get(`${host}:${PORT}`)),
     ...["169.254.254.1", "172.17.0.1"].map(ofHost => get(`${ofHost}:${PORT}`)),
     ...[MOCK.addr, MOCK.addr6].map(host => `ping -c1 ${host}`),
     ...["", "127.0.0.11", MOCK.addr].map(server => lookUp("outside.test", server)),
     get(`${addr}:8080`),
-    get(`[${addr6}]:8080`),
+    get(`[${other.addr6}]:8080`),
     `wget -qO- --header Host:shop.test http://${addr}${PAGE}`,
   ];
 }
@@ -84,7 +84,7 @@ t.setTimeout(NO_TIMEOUT);
 t.test("the seal of a fork", { skip: labUnavailable() ?? false }, async t => {
   const lab = await startLab(t, "seal", { managers: 1, workers: 1, hasRegistry: false });
   const [m1, w1] = [lab.host("m1"), lab.host("w1")];
-  const ways = waysOut(m1);
+  const ways = waysOut(m1, w1);
   const compose = (args: readonly string[], version?: number): Promise<string> =>
     m1.exec(["swarmd", "compose", "-f", "-", ...args], { input: project(ways, version) });
   const containerOf = (service: string): Promise<string> =>
@@ -141,6 +141,8 @@ t.test("the seal of a fork", { skip: labUnavailable() ?? false }, async t => {
     /Name:.*\nAddress: (\S+)/.exec(await inside("shop_web", lookUp("web"))) ?? [];
   t.strictSame(await working("shop_worker", [get(vip)]), [get(vip)]);
   await isSealed("from its start", [get(vip)]);
+  const refused = await api(m1, "GET", "/swarmd/v1/forks/copy/lookups");
+  t.strictSame(refused, ["outside.test"], "the refused look-ups");
   const [, login = ""] = /only now: (\S+)/.exec(made) ?? [];
   const visit = ["curl", "-sf", "-m5", "-u", login, "-H", "Host: copy.test", m1.addr + PAGE];
   await until("its site answers", async () => (await lab.asClient(visit)).code === 0);
@@ -175,7 +177,7 @@ t.test("the seal of a fork", { skip: labUnavailable() ?? false }, async t => {
   await watch(m1, COUNT_AT_HOST);
   await isSealed("after a reboot");
 
-  await compose(["-p", "copy", "down", "-v", "--yes"]);
+  await compose(["-p", "copy", "down", "-v"]);
   await until("the fork's volumes are gone", async () => {
     return !(await m1.docker(["volume", "ls", "-q"])).includes("copy_");
   });
