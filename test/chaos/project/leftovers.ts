@@ -10,6 +10,8 @@ const BACKUP_MS = 30_000;
 /** While the project runs. */
 const OF_WORK = `
 docker volume ls -q | sed -n 's/^swarmd-stage-/volume &/p'
+docker volume ls -q | sed -n 's/^shop-test_/volume &/p'
+docker ps -a --filter name=shop-test_ --format 'container {{.Names}}'
 docker ps --filter status=paused --format 'paused container {{.Names}}'
 ps -C rsync,restic,tar -o args= | sed 's/^/process /'`;
 

@@ -1,3 +1,4 @@
+import assert from "node:assert";
 import { setMaxListeners } from "node:events";
 import { join } from "node:path";
 import { errorMessage } from "../../../src/base/errors.ts";
@@ -25,10 +26,11 @@ import type {
   Runaway,
 } from "./core/history.ts";
 import { FOREIGN_RECORD, hasAction } from "./core/history.ts";
-import { isUndo, type Round, roundText, type Step } from "./core/plan.ts";
+import { type Action, isUndo, type Round, roundText, type Step } from "./core/plan.ts";
 import { DATA_ACTIONS, restoreLost } from "./data-actions.ts";
 import { noteFailover } from "./failovers.ts";
 import { inject } from "./faults.ts";
+import { forkAndDestroy } from "./fork-action.ts";
 import { leftoversOfProject, leftoversOfWork } from "./leftovers.ts";
 import { blamedIn, checkAtRest, factsAtRest, problemsOf } from "./observe.ts";
 import { startReceiver } from "./receiver.ts";
@@ -40,7 +42,11 @@ import { playUndo } from "./undo-actions.ts";
 import { insist, NEVER, PATIENCE_MS, swarmd, type User } from "./user.ts";
 import { BUCKET_FOLDER, type World } from "./world.ts";
 
-const ACTIONS = { ...RELEASE_ACTIONS, ...DATA_ACTIONS };
+const ACTIONS: Readonly<Partial<Record<Action, (user: User) => Promise<unknown>>>> = {
+  ...RELEASE_ACTIONS,
+  ...DATA_ACTIONS,
+  fork: forkAndDestroy,
+};
 const PATIENT = { timeoutMs: PATIENCE_MS, everyMs: 500 };
 /** How long the cluster gets to do something by itself. */
 const GRACE_MS = 90_000;
@@ -161,7 +167,8 @@ export class Life {
     const steps = round.steps.slice(0, isSingle ? 1 : undefined).map(async step => {
       await pause(step.afterMs, NEVER);
       const [{ action }, user] = [step, this.#userOf(step)];
-      await (isUndo(action) ? playUndo(user, action) : ACTIONS[action](user));
+      if (isUndo(action)) return playUndo(user, action);
+      return ACTIONS[action]?.(user) ?? assert.fail(`only the simulator has ${action}`);
     });
     const [faulty] = await Promise.all([
       round.fault && inject(world, round.fault, nodes),

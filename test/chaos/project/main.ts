@@ -16,7 +16,8 @@ import {
   SICK_FAULTS,
   STANDBY_FAULTS,
   sickRounds,
-  withUndo,
+  UNDO_ACTIONS,
+  withActions,
 } from "./core/plan.ts";
 import { violationsOf } from "./core/rules.ts";
 import { Life } from "./life.ts";
@@ -35,6 +36,8 @@ const ADDR = clientAddr(DEFAULT_NETWORK);
 const RUNAWAY_ROUNDS = 5;
 /** The first of so many rounds has an undo. */
 const UNDO_ROUNDS = 3;
+/** The third of so many rounds has a fork. The rounds that CI plays are not among them. */
+const FORK_ROUNDS = 9;
 const originMs = Date.now();
 
 function say(text: string): void {
@@ -69,7 +72,9 @@ async function live(life: Life): Promise<void> {
   );
   await life.begin(ADDR);
   const untilMs = Date.now() + minutes * 60_000;
-  const usual = withUndo(seed, roundsOf(seed, faults), number => number % UNDO_ROUNDS === 1);
+  const plain = roundsOf(seed, faults);
+  const withUndo = withActions(seed, plain, UNDO_ACTIONS, number => number % UNDO_ROUNDS === 1);
+  const usual = withActions(seed, withUndo, ["fork"], number => number % FORK_ROUNDS === 3);
   for (const round of sick ? sickRounds(seed) : usual) {
     const isOver = rounds.length > 0 ? round.number > Math.max(...rounds) : Date.now() > untilMs;
     if (isOver || !life.isWorking) break;

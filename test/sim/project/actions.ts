@@ -4,6 +4,7 @@ import type { Action, UndoAction } from "../../chaos/project/core/plan.ts";
 import { UNDOING, type Undoer } from "../../chaos/project/core/undo-actions.ts";
 import { listedTimes } from "./backups.ts";
 import { trueTime } from "./faults.ts";
+import { FORKING } from "./forks.ts";
 import { ABSENT, factsOf } from "./observe.ts";
 import { DATABASES, type Edits, GROUPS, MOUNTS, volumeOf } from "./shop.ts";
 import type { User } from "./user.ts";
@@ -199,6 +200,7 @@ export const ACTIONS: Readonly<Record<Exclude<Action, "drill">, (user: User) => 
       await restore(user, stores, `${stores.map(volumeOf).join()} --at ${time}`, atMs);
     },
     "replace-host": replaceHost,
+    ...FORKING,
     undo: undoing("undo"),
     "undo-twice": undoing("undo-twice"),
     "undo-again": undoing("undo-again"),

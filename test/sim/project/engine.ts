@@ -7,9 +7,11 @@ import type { ContainerView } from "../../../src/worker/core/container-view.ts";
 import type { TaskWork } from "../../../src/worker/core/task-work.ts";
 import { volumeMissing } from "../../../src/worker/core/volume-check.ts";
 import type { ContainerRef, CreatedContainer } from "../../../src/worker/executor.ts";
+import { FOREIGN_RECORD } from "../../chaos/project/core/history.ts";
 import { aNode } from "../../support/rows.ts";
 import { SimExecutor } from "../../support/sim-executor.ts";
 import type { Scene } from "./scene.ts";
+import { isForkName, leaksOf } from "./seal.ts";
 import { PORT, programOf } from "./shop.ts";
 import { DISK_BYTES, type Folder, type Volumes } from "./volumes.ts";
 
@@ -169,9 +171,18 @@ export class SimEngine extends SimExecutor {
       waiting: null,
     };
     this.running.set(id, container);
-    this.#scene.containers.push(container);
+    if (isForkName(serviceName)) this.#beginInFork(work, mounts.values());
+    else this.#scene.containers.push(container);
     this.#scene.say(`  ${host} starts ${serviceName}:${container.version} as ${id.slice(0, 6)}`);
     for (const name of mounts.keys()) this.#tell("mount", name, id);
+  }
+
+  #beginInFork(work: TaskWork, folders: Iterable<Folder>): void {
+    const { view, cluster } = this.#scene;
+    for (const leak of leaksOf(work, view))
+      cluster.witness.fail("no-broken-invariant", `${work.assigned.task.serviceName} ${leak}`);
+    for (const folder of folders)
+      folder.records.splice(0, Number.POSITIVE_INFINITY, FOREIGN_RECORD);
   }
 
   #end(id: string): void {

@@ -6,7 +6,7 @@ import { REQUEST_KINDS, type RequestKind } from "./bucket.ts";
 import type { Machine } from "./machine.ts";
 import type { Scene } from "./scene.ts";
 
-/** More than twice as long as a run, so a time shows whether its clock had jumped. */
+/** More than twice as long as a run that keeps the rules, so a time shows whether its clock had jumped. */
 const JUMP_MS = 3 * 3_600_000;
 
 /** The true time of one that a daemon has named. */

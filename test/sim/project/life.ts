@@ -29,7 +29,8 @@ const GRACE_MS = 90_000;
 /** The end of a problem that came and went may be sent half an hour later. */
 const ALARM_GRACE_MS = 32 * 60_000;
 const STATUS_EVERY_MS = 20_000;
-const LONGEST_RUN_MS = 80 * 60_000;
+/** It includes the hour in which a temporary fork must go. */
+const LONGEST_RUN_MS = 140 * 60_000;
 const REPAIRS = 3;
 
 export interface Outcome {

@@ -7,6 +7,7 @@ import { isUnderWay } from "../../../src/model/volumes/moves.ts";
 import { isUpdating } from "../../../src/orchestrator/core/update.ts";
 import { type Facts, STORES } from "../../chaos/project/core/history.ts";
 import type { Scene } from "./scene.ts";
+import { isForkName } from "./seal.ts";
 import { DATABASES, volumeOf } from "./shop.ts";
 import { serverOf } from "./visitors.ts";
 
@@ -96,4 +97,31 @@ export function leftoversOf({ machines }: Scene): readonly string[] {
         .map(one => `paused ${one.program}`),
     ].map(what => `${what} on ${name}`),
   );
+}
+
+/** The rows and volumes of forks. */
+export function forkLeftoversOf({ view, machines }: Scene): readonly string[] {
+  if (view === null) return ["no leader"];
+  const objects = (["services", "networks", "secrets", "configs"] as const).flatMap(table =>
+    view
+      .table(table)
+      .unordered()
+      .map(({ spec }) => spec.Name),
+  );
+  return [
+    ...objects,
+    ...(["forks", "releases", "backups"] as const).flatMap(table =>
+      view
+        .table(table)
+        .unordered()
+        .map(({ id }) => `${id} in ${table}`),
+    ),
+    ...view
+      .table("volumes")
+      .unordered()
+      .map(({ name }) => `${name} in volumes`),
+    ...machines.flatMap(({ name, volumes }) =>
+      [...volumes.byName.keys()].map(volume => `${volume} on ${name}`),
+    ),
+  ].filter(isForkName);
 }

@@ -47,6 +47,7 @@ export class Scene {
   readonly bucket = new SimBucket();
   /** Each sends a signal to a command that runs. */
   readonly running = new Set<(signal: "SIGINT" | "SIGKILL") => void>();
+  /** Those of forks are left out. */
   readonly containers: Container[] = [];
   readonly messages: Report[] = [];
   /** Both since the last rest. */

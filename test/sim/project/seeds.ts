@@ -1,6 +1,13 @@
 import { setMaxListeners } from "node:events";
 import { type Meeting, meetingsOf, meetingsTable } from "../../chaos/project/core/meetings.ts";
-import { type Round, roundsOf, roundText, withUndo } from "../../chaos/project/core/plan.ts";
+import {
+  FORK_ACTIONS,
+  type Round,
+  roundsOf,
+  roundText,
+  UNDO_ACTIONS,
+  withActions,
+} from "../../chaos/project/core/plan.ts";
 import { collectableAny } from "../abort-any.ts";
 import { parseSimArgs, type SimArguments } from "../args.ts";
 import type { SeedsOutcome } from "../seeds.ts";
@@ -9,8 +16,8 @@ import { shrink } from "./shrink.ts";
 
 /** Runs the seeds of `--project`. It only works in a bundle with the stand-ins. */
 
-/** They have at most 10 steps, so no action comes twice, and no two hosts are lost at once. */
-const ROUNDS = 5;
+/** They have at most 12 steps, so no action comes twice, and no two hosts are lost at once. */
+const ROUNDS = 6;
 const PROGRESS_EVERY = 20;
 
 function print(...lines: readonly string[]): void {
@@ -23,7 +30,8 @@ function cpuText(): string {
 }
 
 function planOf(seed: number): readonly Round[] {
-  const rounds = withUndo(seed, roundsOf(seed), number => number === ROUNDS);
+  const withUndo = withActions(seed, roundsOf(seed), UNDO_ACTIONS, number => number === ROUNDS - 1);
+  const rounds = withActions(seed, withUndo, FORK_ACTIONS, number => number === ROUNDS);
   return Array.from({ length: ROUNDS }, () => rounds.next().value);
 }
 

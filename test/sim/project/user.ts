@@ -21,6 +21,8 @@ interface RunOptions {
   readonly input?: string;
   /** Adds to what is seen after a success. */
   readonly ask?: () => Promise<Facts>;
+  /** The command gets SIGKILL after this time. */
+  readonly killAfterMs?: number;
 }
 
 /** A user during one action. */
@@ -41,8 +43,9 @@ export class User {
     this.#action = action;
   }
 
-  compose(words: string, effect: Command["effect"] = {}): Promise<Command> {
+  compose(words: string, effect: Command["effect"] = {}, more: RunOptions = {}): Promise<Command> {
     return this.run(`compose -p shop --project-directory /shop -f - ${words}`, effect, {
+      ...more,
       input: composeFile(this.checkout.edits),
     });
   }
@@ -51,7 +54,7 @@ export class User {
   async run(
     words: string,
     effect: Command["effect"] = {},
-    { input = "", ask }: RunOptions = {},
+    { input = "", ask, killAfterMs }: RunOptions = {},
   ): Promise<Command> {
     const { scene } = this;
     const [action, line, startMs] = [
@@ -60,7 +63,7 @@ export class User {
       scene.clock.nowMs(),
     ];
     scene.say(`${action}: ${line}`);
-    const { code, output } = await this.#execute(words.split(" "), input);
+    const { code, output } = await this.#execute(words.split(" "), input, killAfterMs);
     scene.say(`${action}: exit code ${code}: ${output.trim().split("\n").slice(-3).join(" / ")}`);
     const seen = code === 0 ? { ...factsOf(scene), ...(await ask?.()) } : {};
     const command = {
@@ -88,6 +91,7 @@ export class User {
   async #execute(
     args: readonly string[],
     input: string,
+    killAfterMs: number | undefined,
   ): Promise<Pick<Command, "code" | "output">> {
     const { scene } = this;
     const [process, interrupt, exit] = [
@@ -120,6 +124,7 @@ export class User {
     const kill = (signal: string): void =>
       signal === "SIGINT" ? interrupt.abort() : exit.resolve(null);
     scene.running.add(kill);
+    if (killAfterMs !== undefined) process.after(killAfterMs, () => kill("SIGKILL"));
     process.after(PATIENCE_MS, () =>
       scene.cluster.witness.fail("liveness", `\`${args.join(" ")}\` does not end:\n${output}`),
     );

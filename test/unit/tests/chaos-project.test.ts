@@ -183,6 +183,20 @@ t.test("releases", async t => {
   t.strictSame(broken({ rounds: rounds({ after: rest("broken-2") }) }), ["releases"]);
 });
 
+t.test("forks", async t => {
+  const of = (more: Partial<PlayedRound>, history: Partial<ProjectHistory> = {}) =>
+    broken({ ...history, rounds: rounds({ commands: [], after: rest("1"), ...more }, "fork") });
+  const harmed = { visits: [visit(1, { error: "502" })] };
+  const failed = (output: string) => [command({ code: 1, effect: {}, output })];
+  t.strictSame(of({}, { visits: [visit(1)], containers: [container(-5)] }), []);
+  t.strictSame(of({}, harmed), ["forks"]);
+  t.strictSame(of({}, { containers: [container(5)] }), ["forks"], "the database has restarted");
+  t.strictSame(of({ fault: POWER_CUT, commands: failed("not proven") }, harmed), []);
+  t.strictSame(of({ commands: failed("not proven") }), ["forks"]);
+  const alarm = failed("shop did not start from its backup");
+  t.strictSame(of({ fault: POWER_CUT, commands: alarm }), ["forks"]);
+});
+
 t.test("rest", async t => {
   const ending = { ...rest("1"), atMs: 0, leftovers: [] };
   t.strictSame(broken({ ending }), []);

@@ -22,7 +22,7 @@ const GOOD_RELEASES: readonly Action[] = [
   "rollback",
 ];
 /** These leave all hosts and daemons alone. */
-const OUTER_FAULTS: readonly FaultKind[] = ["kill-command", "full-bucket", "bucket-fails"];
+export const OUTER_FAULTS: readonly FaultKind[] = ["kill-command", "full-bucket", "bucket-fails"];
 
 export function mayHaveChanged({ code, output }: Command): boolean {
   return code === 0 || code === null || ADMITS_CHANGE.test(output);

@@ -34,7 +34,7 @@ function losses(history: ProjectHistory, { atMs, contents }: Reading): readonly 
 
 function foreignData({ contents }: Reading): readonly string[] {
   const stores = STORES.filter(store => contents[store]?.includes(FOREIGN_RECORD));
-  return stores.map(store => `${store} has the data of a drill or of a checkout`);
+  return stores.map(store => `${store} has the data of a drill, a fork or a checkout`);
 }
 
 export function checkData(history: ProjectHistory): readonly Finding[] {

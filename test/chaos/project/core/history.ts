@@ -22,7 +22,7 @@ export interface Visit extends Span {
   readonly server: string;
 }
 
-/** Only drills and developers write it. */
+/** Only drills, forks and developers write it. */
 export const FOREIGN_RECORD = 999_999_999;
 
 /** The records in some stores. */

@@ -1,5 +1,12 @@
 import { overlap, type PlayedRound } from "./history.ts";
-import { ACTIONS, type Action, FAULTS, type FaultKind, UNDO_ACTIONS } from "./plan.ts";
+import {
+  ACTIONS,
+  type Action,
+  FAULTS,
+  type FaultKind,
+  FORK_ACTIONS,
+  UNDO_ACTIONS,
+} from "./plan.ts";
 
 export interface Meeting {
   readonly action: Action;
@@ -23,7 +30,7 @@ export function meetingsTable(
   kinds: readonly FaultKind[] = FAULTS,
 ): string {
   const columns = ["none", ...kinds];
-  const actions = [...ACTIONS, ...UNDO_ACTIONS];
+  const actions = [...ACTIONS, ...UNDO_ACTIONS, ...FORK_ACTIONS];
   const width = Math.max(...actions.map(({ length }) => length));
   const rows = actions.map(action => {
     const own = meetings.filter(one => one.action === action);

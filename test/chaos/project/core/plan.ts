@@ -34,7 +34,10 @@ export const UNDO_ACTIONS = [
   "undo-removed-volume",
 ] as const;
 export type UndoAction = (typeof UNDO_ACTIONS)[number];
-export type Action = (typeof ACTIONS)[number] | UndoAction;
+/** Likewise. None of them may change production. */
+export const FORK_ACTIONS = ["fork", "check-start", "kill-rehearsal"] as const;
+export type ForkAction = (typeof FORK_ACTIONS)[number];
+export type Action = (typeof ACTIONS)[number] | UndoAction | ForkAction;
 
 export function isUndo(action: Action): action is UndoAction {
   return UNDO_ACTIONS.some(one => one === action);
@@ -147,13 +150,14 @@ export function* sickRounds(seed: number): Generator<Round, never> {
   }
 }
 
-/** Gives the first step of the chosen rounds to the undo. Nobody gives up a host while that may need it. */
-export function* withUndo(
+/** Gives the first step of the chosen rounds to these actions. Nobody gives up a host that they may need. */
+export function* withActions(
   seed: number,
   rounds: Generator<Round, never>,
+  kinds: readonly Action[],
   isChosen: (number: number) => boolean,
 ): Generator<Round, never> {
-  const actions = deck(new Chance(new SeededRng(seed)), UNDO_ACTIONS);
+  const actions = deck(new Chance(new SeededRng(seed)), kinds);
   for (;;) {
     const round = rounds.next().value;
     const [first, ...others] = round.steps;

@@ -8,6 +8,7 @@ import {
   checkOneWriter,
   checkUndo,
 } from "./check-data.ts";
+import { checkForks } from "./check-forks.ts";
 import { checkPromise } from "./check-promise.ts";
 import { checkSpace } from "./check-space.ts";
 import { checkRest, checkTruth } from "./check-truth.ts";
@@ -23,6 +24,7 @@ const RULES = {
   truth: checkTruth,
   blame: checkBlame,
   releases: checkReleases,
+  forks: checkForks,
   promise: checkPromise,
   space: checkSpace,
   rest: checkRest,
