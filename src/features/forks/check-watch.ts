@@ -69,7 +69,7 @@ export async function awaitOutcome(
     }
     // What happens on a host without a session says nothing about the backup.
     if (node?.status.state === "ready") {
-      if (fork.state === "failed") return outcomeOfCopy(fork);
+      if (fork.state === "failed") return { verdict: "failed", text: fork.message };
       const outcome = fork.state === "started" && !fork.awaitsRelease ? await judge(fork) : null;
       // A fork that is being removed has no services, and so no faults.
       if (outcome !== null && view.table("forks").get(name)?.state === "started") return outcome;
@@ -77,10 +77,6 @@ export async function awaitOutcome(
     await sleep(clock, since.has("sites") ? SITES_POLL_MS : POLL_MS, signal);
   }
   return unproven(`the check has not ended after ${duration(LIMIT_MS)}`);
-}
-
-function outcomeOfCopy({ message }: Fork): Outcome {
-  return { verdict: "failed", text: message };
 }
 
 /** Production is asked only to explain another answer than 2xx. Null if an answer of the fork is missing. */

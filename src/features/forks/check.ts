@@ -15,7 +15,7 @@ import { bucketOf } from "../../model/volumes/backups.ts";
 import { onChanges } from "../../state/on-changes.ts";
 import { dueStart, recordStart } from "../backups/core/start-checks.ts";
 import { awaitOutcome, type WatchDeps } from "./check-watch.ts";
-import { leftOutNotes } from "./core/check-faults.ts";
+import { leftOutNotes, unlessOfHost } from "./core/check-faults.ts";
 import { startFork } from "./create.ts";
 import type { ForkDeps } from "./duty.ts";
 import { refusedLookups } from "./refused-lookups.ts";
@@ -96,7 +96,8 @@ async function finish(deps: CheckDeps, fork: Fork, signal: AbortSignal): Promise
   const { store, clock, carrier } = deps;
   const { view } = store;
   const bucketSinceMs = bucketOf(view)?.createdAtMs;
-  const { verdict, text, service, notes = [] } = await awaitOutcome(deps, fork, signal);
+  const outcome = await awaitOutcome(deps, fork, signal);
+  const { verdict, text, service, notes = [] } = unlessOfHost(view, fork, outcome);
   const atMs = clock.nowMs();
   const refused = verdict === "proven" ? [] : await refusedLookups(carrier, view, fork, signal);
   const result: StartResult = {

@@ -84,6 +84,19 @@ const moves = (phase: string): object => ({
 const backups = (isBusy: boolean): object => ({
   [`GET ${OWN}/bucket`]: { backups: [{ name: "db", isBusy, isChecking: isBusy }] },
 });
+const starts = (isRequested: boolean): object => {
+  const result = {
+    verdict: "proven",
+    atMs: 1,
+    durationMs: 1,
+    backupAtMs: 1,
+    text: "",
+    notes: [],
+    log: [],
+  };
+  const startChecks = [{ project: "shop", isRequested, phase: "", results: [result] }];
+  return { [`GET ${OWN}/bucket`]: { startChecks } };
+};
 const mesh = (settled: boolean): object => ({
   [`GET ${OWN}/mesh`]: { generation: 2, settled, waitingFor: ["w1"] },
 });
@@ -120,6 +133,7 @@ const ALWAYS = {
   [`GET ${OWN}/volumes`]: [],
   [`POST ${OWN}/bucket/backup`]: ["db"],
   [`POST ${OWN}/bucket/check`]: ["db"],
+  [`POST ${OWN}/bucket/check-start`]: ["shop"],
   [`POST ${OWN}/bucket/recover`]: {
     directories: [],
     lost: [{ name: "db", foundOn: [] }],
@@ -216,6 +230,7 @@ const COMMANDS: readonly (readonly [line: string, work: Work])[] = [
   ["volume backup db --timeout", BACKUP],
   ["bucket backup", BACKUP],
   ["bucket check", BACKUP],
+  ["bucket check --start", [starts(true), starts(false), /continues in the background/]],
   ["bucket restore -y", MOVING],
   ["network rotate-keys", [mesh(false), mesh(true), /rotation continues/]],
   ["ca --rotate", [rotation(true), rotation(false), /rotation continues/]],

@@ -1,3 +1,4 @@
+import { isDiskFull } from "../../../base/errors.ts";
 import { listed } from "../../../base/text.ts";
 import { MS_PER_HOUR, MS_PER_MINUTE } from "../../../base/units.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
@@ -7,8 +8,9 @@ import { type Fork, forkedVolumeName } from "../../../model/forks/fork.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { siteInFork } from "../../../model/service/site-checks.ts";
 import type { StartResult } from "../../../model/state/bucket-rows.ts";
+import { conditionLabels, hasConditionWith } from "../../../model/state/conditions.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
-import type { Service } from "../../../model/state/rows.ts";
+import { hostnameOf, type Service } from "../../../model/state/rows.ts";
 import {
   answerText,
   isAnswer,
@@ -19,12 +21,13 @@ import {
 import { scoped, unscoped } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { plural } from "../../../model/text/amounts.ts";
-import { usersOf } from "../../../model/volumes/users.ts";
+import { mountedNames, usersOf } from "../../../model/volumes/users.ts";
+import { volumesOfProject } from "../../backups/core/projects.ts";
 
 /** Judges the fork of a start check: what does not work yet, and what that says about the backup. */
 
 /** How long crashes and errors may last, because they are usual while a database recovers. */
-export const ERRORS_MS = 3 * MS_PER_MINUTE;
+const ERRORS_MS = 3 * MS_PER_MINUTE;
 /** The longest start of a service, whatever its own deadline is. */
 const START_MS = MS_PER_HOUR;
 
@@ -112,7 +115,20 @@ export function outcomeOfFaults(faults: readonly Fault[], waitedMs: number): Out
     : { verdict: "failed", service, text };
 }
 
-/** The outcome of a fork without faults. It proves nothing unless a service has run on the restored data. */
+/** A failure says nothing about the backup if the fork's host is full or sick. */
+export function unlessOfHost(view: StateView, { nodeId }: Fork, outcome: Outcome): Outcome {
+  if (outcome.verdict !== "failed") return outcome;
+  if (isDiskFull(outcome.text)) return { ...outcome, verdict: "unproven" };
+  const node = view.table("nodes").get(nodeId);
+  if (node === undefined || !hasConditionWith(node, "avoid")) return outcome;
+  const text = `${outcome.text}, on ${hostnameOf(node)} (${conditionLabels(node)})`;
+  return { ...outcome, verdict: "unproven", text };
+}
+
+/**
+ * The outcome of a fork without faults. It proves nothing unless a service has run on the restored data, and
+ * the backup has all that it should have: a database starts with an empty volume too.
+ */
 export function outcomeOfWorking(
   view: StateView,
   fork: Fork,
@@ -128,11 +144,23 @@ export function outcomeOfWorking(
   const unused = fork.volumes.map(({ from }) => from).filter(volume => !isUsed(volume));
   if (unused.length === fork.volumes.length)
     return { verdict: "unproven", text: "no service with restored data has run" };
+  const lacking = volumesOfProject(view, fork.of).filter(
+    volume => isUsed(volume) && fork.volumes.every(({ from }) => from !== volume),
+  );
+  if (lacking.length > 0)
+    return { verdict: "unproven", text: `the backup lacks ${listed(lacking)}` };
+  const restored = fork.volumes.map(({ from }) => forkedVolumeName(fork, from));
+  const empty = [...new Set(started.flatMap(service => [...mountedNames(service).keys()]))]
+    .filter(volume => !restored.includes(volume))
+    .map(volume => unscoped(fork.id, volume));
   const answers = pairs.map(pair => answerText(pair, pair.answer.status, pair.answer.location));
   return {
     verdict: "proven",
     text: `${plural(started.length, "service")} worked, and ${listed(answers) || "no site was asked"}`,
-    notes: unused.length === 0 ? [] : [`No service has run with ${listed(unused)}`],
+    notes: [
+      ...(unused.length === 0 ? [] : [`No service has run with ${listed(unused)}`]),
+      ...(empty.length === 0 ? [] : [`Without a backup, and so empty at first: ${listed(empty)}`]),
+    ],
   };
 }
 

@@ -387,3 +387,16 @@ t.test("a lost volume is restored beside the other data of its project", async t
     );
   }
 });
+
+t.test("the weekly start stays until it is turned off, which forgets its results", async t => {
+  const { client, store } = await world();
+  const stored = () => store.view.table("bucket").get("bucket");
+  t.match(await refusal(client.call("bucket.checkStart", {}, never)), /no compose project has a/);
+  await client.call("bucket.set", { ...ACCESS, startsWeekly: true }, never);
+  await client.call("bucket.set", { ...ACCESS, address: "/mnt/other" }, never);
+  t.hasStrict(await client.call("bucket.status", {}, never), { startsWeekly: true });
+  const startChecks = [{ project: "shop", isRequested: false, results: [] }];
+  store.put({ op: "patch", table: "bucket", id: "bucket", fields: { startChecks } });
+  await client.call("bucket.set", { ...ACCESS, address: "/mnt/other", startsWeekly: false }, never);
+  t.strictSame([stored()?.startsWeekly, stored()?.startChecks], [false, []]);
+});
