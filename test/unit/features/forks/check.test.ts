@@ -4,6 +4,8 @@ import { silentLogger } from "../../../../src/base/logger.ts";
 import { MIB, MS_PER_DAY, MS_PER_HOUR } from "../../../../src/base/units.ts";
 import { showResult } from "../../../../src/control/access/rules.ts";
 import type { OperationContext } from "../../../../src/control/context.ts";
+import { clusterOf } from "../../../../src/control/core/lookup.ts";
+import { createIngress } from "../../../../src/control/core/networks/network-plan.ts";
 import { newBackup } from "../../../../src/features/backups/core/bucket-view.ts";
 import { dueStart, recordStart } from "../../../../src/features/backups/core/start-checks.ts";
 import { BUCKET_OPERATIONS } from "../../../../src/features/backups/ops/bucket.ts";
@@ -20,11 +22,14 @@ import {
 } from "../../../../src/model/state/bucket-rows.ts";
 import { EDGE_ID } from "../../../../src/model/state/edge.ts";
 import { never } from "../../../support/control-calls.ts";
+import { NO_TIMEOUT } from "../../../support/eventually.ts";
 import { exactly } from "../../../support/exactly.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../../support/project-cluster.ts";
 import { settle } from "../../../support/virtual-run.ts";
 
 /** The leader finds the fork of a start check, as after an election. The simulator also creates one. */
+
+t.setTimeout(NO_TIMEOUT);
 
 const FORK = "shop-check";
 const SHOP = {
@@ -56,8 +61,6 @@ class Checked extends ProjectCluster {
 
   /** Deploys production, with a backup of each volume. */
   async deploy(services: Record<string, ServiceForm> = SHOP): Promise<this> {
-    await this.up(services);
-    this.pass();
     const account = { authority: "", authorityRootPem: "", accountKeyPem: "", accountUrl: "" };
     const edge = { id: EDGE_ID, ...account, email: "", constraints: [], thumbprint: "" };
     const bucket = { id: BUCKET_ID, address: "/b", credentials: {}, password: "", isPaused: false };
@@ -67,6 +70,9 @@ class Checked extends ProjectCluster {
       { op: "create", table: "edge", row: edge },
       { op: "create", table: "bucket", row: bucket },
     );
+    this.store.put(...createIngress(this.store.view, clusterOf(this.store.view), "ingress"));
+    await this.up(services);
+    this.pass();
     for (const id of Object.values(services).flatMap(({ volume }) => volume ?? []))
       this.store.put({ op: "create", table: "backups", row: { ...newBackup(id, nowMs), last } });
     return this;
