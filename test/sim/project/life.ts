@@ -11,7 +11,8 @@ import type {
   Rest,
   Restore,
 } from "../../chaos/project/core/history.ts";
-import { type Round, roundText } from "../../chaos/project/core/plan.ts";
+import { hasAction } from "../../chaos/project/core/history.ts";
+import { FORK_ACTIONS, type Round, roundText } from "../../chaos/project/core/plan.ts";
 import { violationsOf } from "../../chaos/project/core/rules.ts";
 import { ACTIONS, deploy, restoreAsAdvised } from "./actions.ts";
 import { listedBackups } from "./backups.ts";
@@ -116,6 +117,7 @@ class Life {
     const startMs = scene.clock.nowMs();
     scene.say(roundText(round));
     scene.commands.length = 0;
+    scene.knowsMemory = hasAction(round, ...FORK_ACTIONS);
     const steps = round.steps.map(async step => {
       await scene.sleep(step.afterMs);
       if (step.action !== "drill")

@@ -151,6 +151,11 @@ export class Machine implements DaemonParts {
       "get-image": async ({ image }) => ({ lack: this.lacksImage(image) ? "not found" : "" }),
       "site-answers": (question, signal) => agent.siteAnswers(question, signal),
       "edge-traffic": async () => ({ sites: [] }),
+      "refused-lookups": async () => ({ names: [] }),
+      usage: async () => {
+        if (!this.#scene.knowsMemory) throw new SwarmError("unimplemented", "not simulated");
+        return { host: { cpus: 0, memoryBytes: 0 }, tasks: [] };
+      },
       reach: question => this.#reach(question, session.wasServedBy(question.addr)),
     };
     const session: SessionClient = new SessionClient(

@@ -55,6 +55,8 @@ export class Scene {
   readonly restores: Restore[] = [];
   /** What the programs in the containers do. */
   readonly behaviourOf: typeof behaviourOf;
+  /** Whether hosts report free memory. Forks need that. Without it, replicas change one by one. */
+  knowsMemory = false;
   readonly #operator: Operator;
 
   constructor(seed: number, isTraced: boolean, programs = behaviourOf) {
