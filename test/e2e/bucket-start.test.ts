@@ -24,6 +24,7 @@ services:
       - |
         if test -e /data/damage; then nslookup licence.example.com; echo the data is damaged; exit 1; fi
         exec httpd -f -h /data
+    restart: "no"
     volumes: ["data:/data"]
     labels: { swarmd.host: "shop.example.com:80", swarmd.host.check: /rows }
   agent:
@@ -57,6 +58,7 @@ t.test("a project starts from its backup", { skip }, async t => {
   const leftovers = async () => (await m1.exec(["sh", "-ec", objects])).match(/\S*check\S*/g) ?? [];
   const webContainer = () => m1.docker(["ps", "-q", "--filter", "name=shop_web"]);
 
+  await must("edge on --no-certificates");
   await must("compose up", "compose exec -T web cp /etc/hostname /data/rows", setBucket);
   await must("bucket backup");
   const container = await webContainer();

@@ -48,6 +48,8 @@ export class SimClient extends ApiClient {
     path: string,
     { query = {}, body = null }: RequestOptions = {},
   ): Promise<T> {
+    // The timers of `realClock` outlive a killed command here.
+    if (this.#caller?.alive === false) return new Promise(() => undefined);
     const { manager, id } = this.#target;
     if (manager === null) throw new NoDaemonError(this.host, "nothing listens");
     // The real answer is mostly that of the Engine.
