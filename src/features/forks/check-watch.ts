@@ -5,6 +5,7 @@ import { serviceStatus } from "../../control/core/services/status.ts";
 import type { Fork } from "../../model/forks/fork.ts";
 import { siteChecks } from "../../model/service/site-checks.ts";
 import { SLOW_ANSWER_MS } from "../../model/sites/thresholds.ts";
+import { patchOf } from "../../model/state/change.ts";
 import { isSuccessStatus, NO_ANSWER } from "../../model/state/site-check.ts";
 import { duration } from "../../model/text/durations.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -31,6 +32,11 @@ const SITES_POLL_MS = 3 * MS_PER_S;
 const RENEWAL_MS = MS_PER_MINUTE;
 /** Ends a check whose download or host hangs, so that the other projects get their turn. */
 const LIMIT_MS = 12 * MS_PER_HOUR;
+/** After this time, a host has reported the condition that has made a restore fail. */
+const HOST_REPORT_MS = 30 * MS_PER_S;
+
+/** The restore has failed, the services are starting, or they work and the sites are asked. */
+type Stage = "failure" | "services" | "sites";
 
 const unproven = (text: string): Outcome => ({ verdict: "unproven", text });
 
@@ -43,10 +49,19 @@ export async function awaitOutcome(
   const { view } = store;
   const beganMs = clock.monoMs();
   let renewedMs = Number.NEGATIVE_INFINITY;
-  /** When the services were first seen, and when they first worked. */
-  const since = new Map<"services" | "sites", number>();
-  const waitedFor = (part: "services" | "sites"): number =>
-    clock.monoMs() - since.getOrInsert(part, clock.monoMs());
+  const since = new Map<Stage, number>();
+  const waitedFor = (stage: Stage): number =>
+    clock.monoMs() - since.getOrInsert(stage, clock.monoMs());
+  // A short fault of the Engine or the bucket is no alarm, so a restore gets a second attempt.
+  let isSecondAttempt = false;
+  const judgeFailure = async (fork: Fork): Promise<Outcome | null> => {
+    if (waitedFor("failure") < HOST_REPORT_MS) return null;
+    if (isSecondAttempt) return { verdict: "failed", text: fork.message };
+    await store.submit([patchOf("forks", fork, { state: "copying", message: "" })], signal);
+    since.delete("failure");
+    isSecondAttempt = true;
+    return null;
+  };
   const judge = async (fork: Fork): Promise<Outcome | null> => {
     const faults = serviceFaults(view, fork, clock.nowMs());
     const waitedMs = waitedFor("services");
@@ -66,13 +81,16 @@ export async function awaitOutcome(
     if (clock.monoMs() - renewedMs >= RENEWAL_MS) {
       await renewFork(deps.context(by, signal), { name });
       renewedMs = clock.monoMs();
+      continue;
     }
     // What happens on a host without a session says nothing about the backup.
     if (node?.status.state === "ready") {
-      if (fork.state === "failed") return { verdict: "failed", text: fork.message };
-      const outcome = fork.state === "started" && !fork.awaitsRelease ? await judge(fork) : null;
+      const isDeployed = fork.state === "started" && !fork.awaitsRelease;
+      const outcome = await (fork.state === "failed"
+        ? judgeFailure(fork)
+        : isDeployed && judge(fork));
       // A fork that is being removed has no services, and so no faults.
-      if (outcome !== null && view.table("forks").get(name)?.state === "started") return outcome;
+      if (outcome && view.table("forks").get(name)?.state === fork.state) return outcome;
     }
     await sleep(clock, since.has("sites") ? SITES_POLL_MS : POLL_MS, signal);
   }

@@ -124,6 +124,16 @@ class Checked extends ProjectCluster {
     throw new Error("the check does not end");
   }
 
+  failCopy(why: () => string): void {
+    if (this.row?.state === "copying")
+      this.store.put({
+        op: "patch",
+        table: "forks",
+        id: FORK,
+        fields: { state: "failed", message: why() },
+      });
+  }
+
   /** Those about forks and their checks. */
   lines(): readonly string[] {
     return this.problems()
@@ -238,8 +248,8 @@ t.test("what says nothing about the backup is neither a success nor an alarm", a
     t.notMatch(cluster.lines().join("\n"), /^warning/m);
   };
   await isUnproven(await new Checked().deploy(), /the bucket is away/);
-  const full = { state: "failed", message: "restic: no space left on device" } as const;
-  await isUnproven(await forked(SHOP, full), /no space/);
+  const full = await forked(SHOP, { state: "copying" });
+  await isUnproven(full, /no space/, () => full.failCopy(() => "restic: no space left on device"));
   const crashing = await forked();
   crashing.crashing.add("db:1");
   await isUnproven(crashing, /^db: .* in production either/);
@@ -256,12 +266,11 @@ t.test("what says nothing about the backup is neither a success nor an alarm", a
   );
 });
 
-t.test("a restore that fails is a failure", async t => {
-  const cluster = await forked(SHOP, {
-    state: "failed",
-    message: "ciphertext verification failed",
-  });
-  t.match(await cluster.check(t), { verdict: "failed", text: "ciphertext verification failed" });
+t.test("a restore that fails twice is a failure", async t => {
+  const cluster = await forked(SHOP, { state: "copying" });
+  const messages = ["the bucket does not answer", "ciphertext verification failed"];
+  const result = await cluster.check(t, () => cluster.failCopy(() => messages.shift() ?? ""));
+  t.match(result, { verdict: "failed", text: "ciphertext verification failed" });
 });
 
 t.test("a success names the services that the fork lacks", async t => {
