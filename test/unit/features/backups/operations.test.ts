@@ -389,9 +389,10 @@ t.test("a lost volume is restored beside the other data of its project", async t
 });
 
 t.test("the weekly start stays until it is turned off, which forgets its results", async t => {
-  const { client, store } = await world();
+  const rig = await world();
+  const { client, store } = rig;
   const stored = () => store.view.table("bucket").get("bucket");
-  t.match(await refusal(client.call("bucket.checkStart", {}, never)), /no compose project has a/);
+  t.match(await refusal(rig, "bucket.checkStart", {}), /no compose project has a/);
   await client.call("bucket.set", { ...ACCESS, startsWeekly: true }, never);
   await client.call("bucket.set", { ...ACCESS, address: "/mnt/other" }, never);
   t.hasStrict(await client.call("bucket.status", {}, never), { startsWeekly: true });
