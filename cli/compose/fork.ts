@@ -73,7 +73,7 @@ export async function createFork(
 }
 
 /** Has the leader begin the fork. With `plan`, changes nothing. */
-export function sendFork(
+function sendFork(
   context: CliContext,
   name: string,
   body: ForkRequest,
@@ -88,7 +88,7 @@ export async function findFork(context: CliContext, name: string): Promise<ForkV
 }
 
 /** Waits until the fork has its data, and its services work. */
-export async function awaitFork(context: CliContext, name: string, wait: ForkWait): Promise<void> {
+async function awaitFork(context: CliContext, name: string, wait: ForkWait): Promise<void> {
   const { timeout, quiet } = wait;
   const afterwards =
     wait.afterwards ?? "The cluster continues without this command. See: swarmd compose ls";

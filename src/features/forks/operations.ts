@@ -38,7 +38,7 @@ export async function renewFork(ctx: OperationContext, { name }: Named): Promise
 }
 
 /** Has the leader remove the fork with all that it has. Does nothing if there is none. */
-export async function removeFork(ctx: OperationContext, { name }: Named): Promise<None> {
+async function removeFork(ctx: OperationContext, { name }: Named): Promise<None> {
   await againIfStale(async () => {
     const fork = ctx.view.table("forks").get(name);
     if (fork !== undefined && fork.state !== "removing")

@@ -1,6 +1,6 @@
 import { BOOL, INT, STRING, STRINGS, struct, type TypeOf } from "../api/shape.ts";
-import type { Fork } from "../forks/fork.ts";
 import { formatBytes } from "../service/resources.ts";
+import type { Fork } from "../state/fork-rows.ts";
 import { duration } from "../text/durations.ts";
 
 /** What the API takes and returns for forks (docs/design/forks.md). */

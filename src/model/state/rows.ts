@@ -12,12 +12,12 @@ import type {
   PortConfig,
 } from "../api/service-spec.ts";
 import type { TypeOf } from "../api/shape.ts";
-import type { Fork } from "../forks/fork.ts";
 import type { IpFamily } from "../text/ip.ts";
 import type { Backup, Bucket } from "./bucket-rows.ts";
 import type { ClientWait } from "./client-wait.ts";
 import type { Disk } from "./disk.ts";
 import type { DiskHolder } from "./disk-holders.ts";
+import type { Fork } from "./fork-rows.ts";
 import type { Clone, FailedProbes, LinkFault } from "./host-faults.ts";
 import type { PoolUse } from "./pool-use.ts";
 import type { Receiver } from "./receiver-rows.ts";
