@@ -37,6 +37,14 @@ export class StepTimes {
     this.#steps.delete(title);
   }
 
+  /** Takes back what was observed at or after this time. */
+  forgetSince(atMs: number): void {
+    for (const [title, { fromMs, toMs = 0, hasFailed }] of this.#steps) {
+      if (fromMs >= atMs) this.#steps.delete(title);
+      else if (toMs >= atMs && !hasFailed) this.#steps.set(title, { fromMs });
+    }
+  }
+
   /** A service's step lasts from when its dependencies let it start, until it is done. Returns whether it is. */
   observe(title: string, { state, code }: Pick<Finding, "state" | "code">): boolean {
     if (code !== "awaiting-dependency" && code !== "dependency-failed") this.begin(title);

@@ -17,7 +17,7 @@ import { CliError, faultText } from "../errors.ts";
 import type { WaitFlags } from "../follow.ts";
 import type { Progress } from "../format/progress.ts";
 import { hasAllTasks } from "../outcome/core/history.ts";
-import type { Reports } from "../outcome/core/operation.ts";
+import type { Finding, Reports } from "../outcome/core/operation.ts";
 import type { Outcome } from "../outcome/core/outcome.ts";
 import { reportsBefore } from "../outcome/reports.ts";
 import { adviceOf, causesOf, findingText } from "../outcome/wait.ts";
@@ -229,12 +229,18 @@ class Rehearsal {
         titleOf(production, spec),
       ]),
     );
+    let polledAtMs = Number.POSITIVE_INFINITY;
     const onPoll = (...poll: Poll): Promise<void> => {
-      const areDone = poll[0].services.map(finding => {
+      const [{ services, state }, seen] = poll;
+      // The poll before may already have seen the rollback, and taken its services for the new ones.
+      if (seen?.failure) times.forgetSince(polledAtMs);
+      polledAtMs = context.nowMs();
+      const isDone = (finding: Finding): boolean => {
         const title = titles.get(finding.service);
         return title === undefined || times.observe(title, finding);
-      });
-      if (areDone.every(Boolean)) times.begin("sites");
+      };
+      if (!seen?.failure && state !== "failed" && services.map(isDone).every(Boolean))
+        times.begin("sites");
       return this.#checkPoll(...poll);
     };
     return waitForRelease(context, fork, release, { ...this.#wait, onPoll });

@@ -105,7 +105,8 @@ t.test("a release meets real rows in a fork first", { skip }, async t => {
     for (let i = 0; i < TIMES; i += 1) {
       t.match(await run("v2", UNIQUE, rehearse), {
         code: 1,
-        stdout: /\| .*is duplicated.*job migrate .* not completed.*shop is unchanged/s,
+        stdout:
+          /\| .*is duplicated.*job migrate +\S+ s, not completed\nThe release .*shop is unchanged/s,
       });
       t.strictSame(await everything(), before);
     }
@@ -138,6 +139,7 @@ t.test("a release meets real rows in a fork first", { skip }, async t => {
     const [old, rehearsed, deployed] = [...events.matchAll(/_web\.\S+ (\S+)/g)].map(
       ([, image]) => image,
     );
-    t.ok(rehearsed !== old && deployed === rehearsed, events);
+    t.ok(rehearsed !== undefined && rehearsed !== old, "the fork has run two images");
+    t.equal(deployed, rehearsed);
   });
 });

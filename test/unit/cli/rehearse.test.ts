@@ -155,7 +155,7 @@ t.test("a failure ends the command at once, also with -d", async t => {
   t.hasStrict(error, { exitCode: 1 });
   t.match(message, /The rehearsal has failed, and shop is unchanged/);
   t.match(err, /migrate has failed: exit code 3\n.*refused: api\.example\.com/s);
-  t.notMatch(out + err, /Returning|has passed/);
+  t.notMatch(out + err, /Returning|has passed|service web|sites/);
 });
 
 t.test("a fork that is refused or does not start leaves production alone", async t => {
