@@ -142,10 +142,13 @@ async function endOfLog(
   const lines: string[] = [];
   try {
     for await (const { data } of logs.subscribe(request, deadline.signal))
-      lines.push(new TextDecoder().decode(data).trimEnd());
+      lines.push(new TextDecoder().decode(data).trimEnd().replaceAll("\t", " "));
   } catch (error) {
     signal.throwIfAborted();
     lines.push(`(the log is incomplete: ${errorMessage(error)})`);
   }
-  return lines.slice(-LOG_LINES).map(line => shortened(line, LINE_CHARS));
+  return lines
+    .filter(line => line !== "")
+    .slice(-LOG_LINES)
+    .map(line => shortened(line, LINE_CHARS));
 }

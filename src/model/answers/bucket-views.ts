@@ -91,7 +91,8 @@ export function startResultText(
   nowMs: number,
 ): { readonly text: string; readonly detail: string } {
   const when = nowMs - atMs < MS_PER_S ? "just now" : `${duration(nowMs - atMs)} ago`;
-  const backup = backupAtMs > 0 ? [`The backup was ${duration(atMs - backupAtMs)} old`] : [];
+  const backup =
+    backupAtMs > 0 ? [`The backup was ${duration(atMs - durationMs - backupAtMs)} old`] : [];
   const sentences = {
     proven: `${project} started from its backup ${when}, in ${duration(durationMs)}`,
     failed: `${project} did not start from its backup`,
