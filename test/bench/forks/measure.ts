@@ -91,8 +91,9 @@ export async function measureForks(lab: Lab, size: Size, rounds: number): Promis
   const measure = async (kind: keyof Copies, mark: number): Promise<Copy> => {
     // The newest row proves that the copy has the present data.
     await inProduction("psql", "-c", `INSERT INTO marks VALUES (${mark})`);
+    let isOver = false;
     const hasMark = async (): Promise<boolean> =>
-      Number(await inCopy("psql -Atc 'SELECT max(n) FROM marks'")) === mark;
+      isOver || Number(await inCopy("psql -Atc 'SELECT max(n) FROM marks'")) === mark;
     const times = { answerS: 0, exitS: 0 };
     using pauses = await watchPauses(m1);
     const load = await requestsDuring(lab, [`http://${m1.addr}:8080/cgi-bin/visit`], async () => {
@@ -104,7 +105,10 @@ export async function measureForks(lab: Lab, size: Size, rounds: number): Promis
       await Promise.all([
         timed("exitS", sh(COMMANDS[kind])),
         timed("answerS", eventually(hasMark, { what: "the copy answers", ...WAIT })),
-      ]);
+      ]).finally(() => {
+        // After a failed command, no copy is going to answer.
+        isOver = true;
+      });
     });
     const counts = await inCopy("psql -Atc 'SELECT count(*) FROM ballast'; ls /uploads | wc -l");
     if (counts.trim().split(/\s+/).join() !== `${size.mb * 1_000},${size.files}`)
