@@ -24,6 +24,7 @@ import { EDGE_ID } from "../../../../src/model/state/edge.ts";
 import { never } from "../../../support/control-calls.ts";
 import { NO_TIMEOUT } from "../../../support/eventually.ts";
 import { exactly } from "../../../support/exactly.ts";
+import { NO_CATALOG } from "../../../support/no-bucket.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../../support/project-cluster.ts";
 import { settle } from "../../../support/virtual-run.ts";
 
@@ -154,6 +155,7 @@ class Checked extends ProjectCluster {
         signal: never,
         submit: async changes => void (await store.submit(changes, never)),
         catalog: {
+          ...NO_CATALOG,
           list: () => Promise.reject(new SwarmError("unavailable", "the bucket is away")),
         },
       }) as Partial<OperationContext> as OperationContext;
