@@ -81,7 +81,7 @@ interface SiteWait extends WaitFlags {
   readonly isReleased: boolean;
 }
 
-/** Waits until no site of the fork is starting. Returns their number, and the gaps of those that do not work. */
+/** Waits until no site of the fork is starting. Returns their number, and their gaps. */
 export function judgeSites(
   context: CliContext,
   fork: string,

@@ -45,7 +45,7 @@ export class StepTimes {
     }
   }
 
-  /** A service's step lasts from when its dependencies let it start, until it is done. Returns whether it is. */
+  /** A service's step begins when its dependencies let it start. Returns whether it has ended. */
   observe(title: string, { state, code }: Pick<Finding, "state" | "code">): boolean {
     if (code !== "awaiting-dependency" && code !== "dependency-failed") this.begin(title);
     const isDone = state === "succeeded" || code === "monitoring";

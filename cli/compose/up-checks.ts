@@ -81,7 +81,7 @@ export function refuseMissingMain(
   }
 }
 
-/** A rehearsal says nothing about a project that has got another release, or was rolled back, since `last`. */
+/** A rehearsal says nothing about a project that has got another release or a rollback since `last`. */
 export async function refuseOtherRelease(
   context: CliContext,
   name: string,

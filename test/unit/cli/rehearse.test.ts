@@ -42,7 +42,12 @@ async function up(t: Test, line: string, scene: Scene = {}) {
   let [fork, isGone, forkRelease] = ["", false, 1];
   const named = <T>(value: T): T => JSON.parse(JSON.stringify(value).replaceAll("FORK", fork));
   const release = (number: number, more: Partial<ReleaseView> = {}) => ({
-    ...{ number, origin: "compose up", by: "", changes: [], state: "deployed", atMs: 0 },
+    number,
+    origin: "compose up",
+    by: "",
+    changes: [],
+    state: "deployed",
+    atMs: 0,
     ...more,
   });
   const steps = Object.entries(changed).map(([name, form]) => ({
@@ -53,7 +58,10 @@ async function up(t: Test, line: string, scene: Scene = {}) {
   const site = (prefix: string, service: string, status: number): SiteReport => ({
     site: `${prefix}shop.test`,
     text: `${prefix}shop.test answers with ${status}`,
-    ...{ service, status, condition: conditionOf(status), deadlineMs: 60_000 },
+    service,
+    status,
+    condition: conditionOf(status),
+    deadlineMs: 60_000,
   });
   const isOfFork = ({ url }: Seen): boolean => url.includes("rehearsal");
   const table: Record<string, unknown> = {
@@ -69,7 +77,11 @@ async function up(t: Test, line: string, scene: Scene = {}) {
     }),
     "POST /swarmd/v1/stacks/shop/deploy": {
       ...NO_CHANGES,
-      ...{ release: 8, changes: ["web: image"], steps, canPrepareBackup: true, ...scene.plan },
+      release: 8,
+      changes: ["web: image"],
+      steps,
+      canPrepareBackup: true,
+      ...scene.plan,
     },
     "GET /swarmd/v1/reports/services": (seen: Seen) =>
       ["migrate", "web"].map(name => aReport(`${isOfFork(seen) ? fork : "shop"}_${name}`)),
