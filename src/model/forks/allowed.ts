@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { PORT_MAX } from "../../base/units.ts";
 import { FORK_LABEL } from "../service/options/fork.ts";
 import { hostName } from "../service/options/host-names.ts";
 import type { Destination } from "../state/overlay.ts";
@@ -15,7 +16,6 @@ import { canonicalIp } from "../text/ip.ts";
  */
 
 const HOST_AND_PORT = /^(?:\[([^\]]*:[^\]]*)\]|([^:]+)):([0-9]+)$/;
-const PORT_MAX = 65_535;
 /** In a container, these lead to the container itself, or are not routed. */
 const NOT_OUTSIDE = /^(?:localhost$|127(?:\.\d+){3}$|0\.0\.0\.0$|::1?$|fe80:)/;
 
