@@ -21,7 +21,7 @@ services:
   seed: { image: "seed:1", pull_policy: never, deploy: { mode: replicated-job } }
 `;
 const SOCKET = { bind: "/var/run/docker.sock" };
-const FAILURE = { service: "FORK_migrate", reason: "exit code 3" };
+const FAILURE = { service: "FORK_migrate", reason: "exit code 3", jobs: [] };
 
 interface Scene {
   /** The services that the release changes. */
