@@ -21,9 +21,10 @@ export function sideOf(view: StateView, task: Task): Side | null {
   if (version === undefined || stack === "") return null;
   if (task.isSpare) return { stack, role: roleOfSpare(view, task) };
   const release = beforeSwitch(releasesOf(view, stack).at(-1));
-  const { isJob, hostRoutes } = readService(version.spec);
+  const { isJob, hostRoutes, forkRoutes } = readService(version.spec);
   // A site that does not switch has visitors, who must reach the version that serves.
-  if (!release || hostRoutes.length > 0 || !isNewIn(view, release, version)) return null;
+  if (!release || hostRoutes.length + forkRoutes.length > 0 || !isNewIn(view, release, version))
+    return null;
   // A job has no visitors, and may be the migration for which an unchecked task waits.
   return { stack, role: isJob ? "unready" : "caller" };
 }

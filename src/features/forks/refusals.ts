@@ -55,7 +55,7 @@ export function checkName(view: StateView, name: string, of: string): void {
   }
   const taken = name === of ? `project ${of}` : objectUnder(view, name);
   if (taken !== undefined)
-    refusePlainly(`${taken} exists, and is no fork of ${of}: choose another name than ${name}`);
+    refusePlainly(`${taken} exists, and is not a fork of ${of}: choose another name than ${name}`);
 }
 
 /** Any object that the project of this name would own, as text for users. */

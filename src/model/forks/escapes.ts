@@ -1,6 +1,6 @@
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { powersOf } from "../service/claims.ts";
-import { withContainer } from "../service/edit-spec.ts";
+import { withContainer, withLogDriver } from "../service/edit-spec.ts";
 import { hostPathOf, isOfTheSystem, isOnAllHosts, mayHaveData } from "../service/host-paths.ts";
 import { readService } from "../service/read-service.ts";
 import { predefinedName } from "../state/predefined-networks.ts";
@@ -59,16 +59,12 @@ export function whyEscapes(spec: ServiceSpec): string | null {
   if (networks.some(({ Target }) => predefinedName(Target) === "host"))
     return "uses the host's network";
   // The Engine accepts only sysctls of the container's own namespaces.
-  const {
-    EndpointSpec: _ports,
-    TaskTemplate,
-    ...rest
-  } = withContainer(spec, {
+  const { EndpointSpec: _ports, ...rest } = withContainer(spec, {
     Mounts: [],
     Sysctls: {},
     OomScoreAdj: 0,
     CapabilityAdd: (container.CapabilityAdd ?? []).filter(name => !HARMLESS_CAPABILITY.test(name)),
   });
-  const powers = powersOf({ ...rest, TaskTemplate: { ...TaskTemplate, LogDriver: {} } });
+  const powers = powersOf(withLogDriver(rest, {}));
   return powers.length === 0 ? null : `has ${powers.join(", ")}`;
 }

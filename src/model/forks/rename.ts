@@ -4,6 +4,7 @@ import { withContainer, withTargets } from "../service/edit-spec.ts";
 import { WITH_LABEL } from "../service/options/companion.ts";
 import { PRE_START_LABEL } from "../service/options/pre-start.ts";
 import { outranksLabel, splitRank } from "../service/options/project-files.ts";
+import { readService } from "../service/read-service.ts";
 import { withNamesInLabels } from "../service/short-names.ts";
 import { predefinedName } from "../state/predefined-networks.ts";
 import { STACK_LABEL, scoped, unscoped } from "../state/stack-names.ts";
@@ -89,7 +90,7 @@ function forkService(sent: ServiceSpec, fork: Names): ServiceSpec {
   for (const key of [WITH_LABEL, PRE_START_LABEL]) {
     if (Labels[key] !== undefined) Labels[key] = referenceIn(fork, Labels[key]);
   }
-  const container = spec.TaskTemplate?.ContainerSpec ?? {};
+  const { container } = readService(spec);
   const { Mounts, Secrets, Configs } = container;
   // Without its id, a reference gets the newest version of the fork's own object.
   const renamed = withContainer(spec, {

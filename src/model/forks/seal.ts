@@ -1,7 +1,13 @@
 import type { LeftOut } from "../answers/fork-views.ts";
 import type { NamedRequest } from "../answers/stack-request.ts";
 import type { Labels, NamedSpec, NetworkAttachmentConfig } from "../api/service-spec.ts";
-import { withContainer, withLabel, withNetworks, withReplicas } from "../service/edit-spec.ts";
+import {
+  withContainer,
+  withLabel,
+  withNetworks,
+  withReplicas,
+  withTask,
+} from "../service/edit-spec.ts";
 import { BACKUP_LABEL, OFF } from "../service/options/backup.ts";
 import { networkOwnerOf } from "../service/options/companion.ts";
 import { DATA_LABEL } from "../service/options/data.ts";
@@ -129,28 +135,24 @@ interface Project {
 function sealService(given: NamedSpec, project: Project): NamedSpec {
   const { fork, roots } = project;
   const spec = withOwnSchedule(given);
-  const { labels, mounts, container, logDriver } = readService(spec);
-  const { Placement: { Platforms } = {}, Resources: { Reservations: _, ...Resources } = {} } =
-    spec.TaskTemplate ?? {};
+  const { labels, mounts, container, logDriver, placement, resources } = readService(spec);
+  const { Reservations: _, ...Resources } = resources;
   const { Ports: _ports, ...EndpointSpec } = spec.EndpointSpec ?? {};
   const sharesNetwork = networkOwnerOf(labels) !== null;
-  const placed = {
-    ...spec,
-    Labels: sealLabels(spec, project),
-    EndpointSpec,
-    TaskTemplate: {
-      ...spec.TaskTemplate,
+  const placed = withTask(
+    { ...spec, Labels: sealLabels(spec, project), EndpointSpec },
+    {
       // A fork reserves nothing, so that the scheduler always has its node's room for production.
       Resources,
       Placement: {
-        ...(Platforms && { Platforms }),
+        ...(placement.platforms.length > 0 && { Platforms: placement.platforms }),
         ...(!sharesNetwork && { Constraints: [nodeConstraint(fork)] }),
       },
       LogDriver: LOCAL_LOG_DRIVERS.includes(logDriver.Name ?? "")
         ? logDriver
         : { Name: "json-file" },
     },
-  };
+  );
   const sealed = withContainer(
     withNetworks(placed, sharesNetwork ? [] : attachmentsOf(spec, fork)),
     {
@@ -199,5 +201,5 @@ function withOwnSchedule(spec: NamedSpec): NamedSpec {
   const scheduled = withLabel(spec, CRON_LABEL, "@yearly");
   if (isJob) return scheduled;
   const idle = mode === "replicated" ? withReplicas(scheduled, 0) : scheduled;
-  return { ...idle, TaskTemplate: { ...idle.TaskTemplate, RestartPolicy: { Condition: "none" } } };
+  return withTask(idle, { RestartPolicy: { Condition: "none" } });
 }

@@ -23,7 +23,7 @@ import { readService } from "./read-service.ts";
  * client sent it. A parameter `present` is the spec that the service has now.
  */
 
-function withTask<S extends ServiceSpec>(spec: S, fields: TaskSpec): S {
+export function withTask<S extends ServiceSpec>(spec: S, fields: TaskSpec): S {
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ...fields } };
 }
 

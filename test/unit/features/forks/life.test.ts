@@ -148,8 +148,8 @@ t.test("a request waits for a release that is being deployed, or else is refused
 t.test("nothing is replaced that is not a fork of this project", async t => {
   const shop = await withFork(t);
   shop.store.put({ op: "create", table: "secrets", row: { id: "s", spec: { Name: "blog_key" } } });
-  await t.rejects(shop.fork({}, "shop"), /project shop exists, and is no fork/);
-  await t.rejects(shop.fork({}, "blog"), /secret blog_key exists, and is no fork/);
+  await t.rejects(shop.fork({}, "shop"), /project shop exists, and is not a fork/);
+  await t.rejects(shop.fork({}, "blog"), /secret blog_key exists, and is not a fork/);
   await t.rejects(shop.fork({}, "shop_test"), /not a valid name/);
   await t.rejects(shop.fork({ Of: "shop-test" }, "again"), /is a fork itself/);
   await t.rejects(shop.fork({ Of: "blog" }), /is a fork of shop/);
