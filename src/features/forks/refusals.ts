@@ -10,6 +10,7 @@ import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { type Fork, isFork } from "../../model/forks/fork.ts";
 import { isRehearsalName } from "../../model/forks/rehearsal-name.ts";
 import { firstSite } from "../../model/forks/seal-sites.ts";
+import { claimsOf } from "../../model/service/claims.ts";
 import { readService } from "../../model/service/read-service.ts";
 import { releasesOf } from "../../model/state/releases.ts";
 import { stackOf } from "../../model/state/stack-names.ts";
@@ -70,10 +71,16 @@ function objectUnder(view: StateView, project: string): string | undefined {
       if (owns(project, spec.Name) || stackOf(spec.Labels) === project)
         return `${noun} ${spec.Name}`;
   }
-  const volume = view
+  const recorded = view
     .table("volumes")
     .unordered()
-    .find(row => owns(project, row.name) && !isDormant(view, row));
+    .filter(row => !isDormant(view, row));
+  // A remote volume has no record. The fork would keep its name, and so share it with its service.
+  const mounted = view
+    .table("services")
+    .unordered()
+    .flatMap(({ spec }) => claimsOf(spec).filter(({ kind }) => kind === "volume"));
+  const volume = [...recorded, ...mounted].find(({ name }) => owns(project, name));
   return volume && `volume ${volume.name}`;
 }
 

@@ -5,6 +5,7 @@ import { nodeRemoval } from "../../../../src/control/ops/nodes/nodes.ts";
 import { RESTORE_OPERATIONS } from "../../../../src/features/backups/ops/volume-restore.ts";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
 import type { Fork } from "../../../../src/model/forks/fork.ts";
+import { withMounts } from "../../../../src/model/service/edit-spec.ts";
 import { EDGE_ID } from "../../../../src/model/state/edge.ts";
 import { releasesOf } from "../../../../src/model/state/releases.ts";
 import { STACK_LABEL } from "../../../../src/model/state/stack-names.ts";
@@ -163,6 +164,17 @@ t.test("nothing is replaced that is not a fork of this project", async t => {
   await t.rejects(shop.fork(), /a refresh would discard its data/);
   t.hasStrict(await shop.fork({}, "shop-test", true), { isRefresh: true });
   t.hasStrict(rowOf(shop), { state: "started" });
+});
+
+t.test("a fork cannot have the prefix of a volume without a record", async t => {
+  const shop = await production(t);
+  const Options = { type: "nfs", o: "addr=nas", device: ":/uploads" };
+  const VolumeOptions = { DriverConfig: { Name: "local", Options } };
+  const mount = { Type: "volume", Source: "nas_uploads", Target: "/up", VolumeOptions } as const;
+  await shop.up({}, { Services: [withMounts(projectSpec("files"), [mount])] });
+  await shop.run();
+  t.strictSame(shop.store.view.volumesNamed("nas_uploads"), []);
+  await t.rejects(shop.fork({}, "nas"), /volume nas_uploads exists/);
 });
 
 t.test("forking needs the rights for both projects, and for what production uses", async t => {
