@@ -4,6 +4,7 @@ import { nodeHostname, servicesOfStack } from "../../../control/core/lookup.ts";
 import { isLimited } from "../../../model/access/projects.ts";
 import type { NamedRequest } from "../../../model/answers/stack-request.ts";
 import type { DeployOutcome } from "../../../model/answers/stack-views.ts";
+import { isFork } from "../../../model/forks/fork.ts";
 import { askAll } from "../../../model/node/ask.ts";
 import type { ComposeContainer } from "../../../model/node/compose-mounts.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -47,7 +48,8 @@ export async function findPredecessors(
   );
   // Nodes of earlier releases cannot answer. They report their old containers once they are upgraded.
   const nodes = readyNodes(ctx).filter(node => runsAtLeast(node, "0.9"));
-  const nodeIds = added.length === 0 ? [] : nodes.map(({ id }) => id);
+  // A fork replaces nothing, even if a project of docker compose has its name.
+  const nodeIds = added.length === 0 || isFork(view, stack) ? [] : nodes.map(({ id }) => id);
   const question = { kind: "compose-containers", project: stack } as const;
   const { answers, silent } = await askAll(askerOf(ctx), nodeIds, question, ctx.signal);
   const notes = [...silent].map(([nodeId, why]) => {

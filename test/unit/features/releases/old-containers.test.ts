@@ -5,6 +5,7 @@ import type { ComposeContainer } from "../../../../src/model/node/compose-mounts
 import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
 import { STRAY_CONTAINERS } from "../../../../src/model/state/stray-containers.ts";
 import { ProjectCluster } from "../../../support/project-cluster.ts";
+import { aFork } from "../../../support/rows.ts";
 
 const SERVICES = { db: { volume: "shop_data" }, web: {} };
 const DATA = [{ source: "/volumes/shop_data", volume: "shop_data", target: "/data" }];
@@ -73,6 +74,14 @@ t.test("a project that still runs must stop only if the services have its data",
   const both = new MovingCluster([old("db"), { ...running, directory: "/home/ann/shop" }]);
   await both.up(SERVICES);
   t.strictSame(both.retired, ["dbid"]);
+});
+
+t.test("a fork leaves the containers of its namesake alone", async t => {
+  const cluster = new MovingCluster([old("web")]);
+  cluster.store.put({ op: "create", table: "forks", row: aFork({ id: "shop", of: "live" }) });
+  await cluster.up({ web: {} });
+  t.ok(cluster.store.view.serviceByName("shop_web"));
+  t.strictSame(cluster.retired, []);
 });
 
 t.test("the role deploy changes no container", async t => {
