@@ -12,8 +12,8 @@ const DESTRUCTION = {
 /** Forks the project, destroys the fork's data, and removes it. */
 export async function forkAndDestroy(user: User): Promise<void> {
   const inFork = (...args: string[]) => swarmd(user, ["compose", "-p", FORK, ...args]);
-  const { code } = await swarmd(user, ["compose", "fork", "--yes", FORK]);
-  for (const [service, script] of code === 0 ? Object.entries(DESTRUCTION) : [])
+  await insist(() => swarmd(user, ["compose", "fork", "--yes", FORK]));
+  for (const [service, script] of Object.entries(DESTRUCTION))
     await inFork("exec", "-T", service, "sh", "-ec", script);
   await insist(() => inFork("down", "-v"));
 }
