@@ -1,6 +1,8 @@
-import { mkdir, stat } from "node:fs/promises";
+import { mkdir, opendir, stat } from "node:fs/promises";
+import { join } from "node:path";
 import { orMissing, SwarmError } from "../../base/errors.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
+import type { Mount } from "../../model/api/service-spec.ts";
 import { CREATE_MOUNTPOINT, hasFeature } from "../../model/service/engine-features.ts";
 import { BIND_SOURCE_MODE, mayHaveData } from "../../model/service/host-paths.ts";
 import { cleanPath } from "../../model/text/clean-path.ts";
@@ -43,4 +45,21 @@ async function wasWritten(
     ({ State, Mounts }) =>
       State !== "created" && Mounts.some(({ Source, RW }) => RW && Source === cleanPath(path)),
   );
+}
+
+/** Refuses the mounts of a fork's task if they show a Unix socket, which works in a read-only mount too. */
+export async function refuseSockets(mounts: readonly Mount[]): Promise<void> {
+  for (const { Type, Source = "" } of mounts) {
+    const socket = Type === "bind" ? await socketAt(Source) : null;
+    if (socket !== null)
+      throw new SwarmError("failed_precondition", `a fork must not reach the socket ${socket}`);
+  }
+}
+
+async function socketAt(path: string): Promise<string | null> {
+  const found = await orMissing(stat(path));
+  if (!found?.isDirectory()) return found?.isSocket() ? path : null;
+  for await (const entry of await opendir(path, { recursive: true }))
+    if (entry.isSocket()) return join(entry.parentPath, entry.name);
+  return null;
 }

@@ -73,7 +73,7 @@ import {
   separatesFiles,
   type VolumeAnswer,
 } from "./answers.ts";
-import { createBindSources } from "./bind-sources.ts";
+import { createBindSources, refuseSockets } from "./bind-sources.ts";
 import { readContainerLogs } from "./container-logs.ts";
 import {
   connectNetworks,
@@ -459,6 +459,8 @@ export class DockerExecutor implements Executor {
       logLimitBytes,
     );
     await createBindSources(this.#engine, asked, signal);
+    const service = readService(work.assigned.spec);
+    if (service.forkOf !== null) await refuseSockets(service.mounts);
     const volumeNotes = await this.#volumeNotes(asked, task, signal);
     // `prepare` creates missing volumes. So it runs after `#volumeNotes`, which would not notice a lost
     // one.

@@ -1,9 +1,12 @@
-import { existsSync } from "node:fs";
+import { once } from "node:events";
+import { existsSync, mkdirSync, mkdtempDisposableSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import { realClock } from "../../../src/system/real.ts";
-import { createBindSources } from "../../../src/worker/docker/bind-sources.ts";
+import { createBindSources, refuseSockets } from "../../../src/worker/docker/bind-sources.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 
 interface Scene {
@@ -48,4 +51,16 @@ t.test("no Engine gets to create a path to which a service has written before", 
     { State: "exited", RW: false },
   ])
     t.equal(await isCreated(t, { version: "20.10.24", earlier }), true);
+});
+
+t.test("a fork's task gets no mount with a socket", async t => {
+  using dir = mkdtempDisposableSync(join(tmpdir(), "sockets-"));
+  const at = (path: string): string => join(dir.path, path);
+  for (const path of ["pg/run", "conf"]) mkdirSync(at(path), { recursive: true });
+  await using server = createServer().listen(at("pg/run/5432"));
+  await once(server, "listening");
+  const mount = (path: string) =>
+    refuseSockets([{ Type: "bind", Source: at(path), ReadOnly: true }]);
+  for (const path of ["pg", "pg/run/5432"]) await t.rejects(mount(path), /socket .*pg\/run\/5432$/);
+  for (const path of ["conf", "missing"]) await t.resolves(mount(path));
 });
