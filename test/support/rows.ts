@@ -1,9 +1,9 @@
 import { PRODUCT_VERSION } from "../../src/base/version.ts";
 import { ROW_STEPS } from "../../src/migrations/rows/steps.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
-import type { Fork } from "../../src/model/forks/fork.ts";
 import { DEFAULT_SWARM_SPEC } from "../../src/model/service/defaults.ts";
 import type { Change } from "../../src/model/state/change.ts";
+import type { Fork } from "../../src/model/state/fork-rows.ts";
 import {
   type Cluster,
   type Network,

@@ -1,7 +1,7 @@
 import type { StackRequest } from "../../src/model/answers/stack-request.ts";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
-import type { Fork } from "../../src/model/forks/fork.ts";
 import { withTargets } from "../../src/model/service/edit-spec.ts";
+import type { Fork } from "../../src/model/state/fork-rows.ts";
 import { stackOf } from "../../src/model/state/stack-names.ts";
 import { ProjectCluster } from "./project-cluster.ts";
 

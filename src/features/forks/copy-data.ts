@@ -1,7 +1,8 @@
 import { SwarmError } from "../../base/errors.ts";
-import { type Fork, forkedVolumeName } from "../../model/forks/fork.ts";
+import { forkedVolumeName } from "../../model/forks/fork.ts";
 import { forkVolumeLabels, stageOfFork } from "../../model/forks/own-volumes.ts";
 import { MEASURED_AT_ONCE, type PermittedInstallation } from "../../model/node/volume-work.ts";
+import type { Fork } from "../../model/state/fork-rows.ts";
 import { bucketOf } from "../../model/volumes/backups.ts";
 import { resticRepository } from "../../recovery/repositories.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";

@@ -1,9 +1,9 @@
 import { errorMessage, SwarmError } from "../../base/errors.ts";
-import type { Fork } from "../../model/forks/fork.ts";
 import { isVolumeOfFork, stageOfFork } from "../../model/forks/own-volumes.ts";
 import { askAll } from "../../model/node/ask.ts";
 import { MEASURED_AT_ONCE, type MeasuredVolume } from "../../model/node/volume-work.ts";
 import { type Change, inParts } from "../../model/state/change.ts";
+import type { Fork } from "../../model/state/fork-rows.ts";
 import { scoped } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { SlotVolume } from "../../model/state/volume-rows.ts";

@@ -1,4 +1,4 @@
-import type { Fork } from "../../model/forks/fork.ts";
+import type { Fork } from "../../model/state/fork-rows.ts";
 import { currentNumber, releasesOf } from "../../model/state/releases.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { backupOf } from "../../model/volumes/backups.ts";

@@ -1,6 +1,6 @@
 import { forkOfNetwork } from "../../model/forks/allowed.ts";
-import type { Fork } from "../../model/forks/fork.ts";
 import { askAll, type QuestionCarrier } from "../../model/node/ask.ts";
+import type { Fork } from "../../model/state/fork-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 
 /**

@@ -1,11 +1,9 @@
 import { MS_PER_MINUTE } from "../../base/units.ts";
 import type { Labels } from "../api/service-spec.ts";
-import type { Fork, ForkedVolume } from "../state/fork-rows.ts";
+import type { Fork } from "../state/fork-rows.ts";
 import { scoped, stackOf, unscoped } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";
 import { isDirectory, storedName } from "../volumes/directories.ts";
-
-export type { Fork, ForkedVolume };
 
 /** How long a temporary fork lasts after its last renewal. */
 export const FORK_LEASE_MS = 10 * MS_PER_MINUTE;

@@ -1,7 +1,7 @@
 import type { Labels } from "../api/service-spec.ts";
 import { FORK_LABEL } from "../service/options/fork.ts";
+import type { Fork } from "../state/fork-rows.ts";
 import { STACK_LABEL, scoped, stackOf } from "../state/stack-names.ts";
-import type { Fork } from "./fork.ts";
 
 /** How the volumes of a fork are told from all others (docs/design/forks.md). */
 

@@ -6,9 +6,10 @@ import { PRE_START_LABEL } from "../service/options/pre-start.ts";
 import { outranksLabel, splitRank } from "../service/options/project-files.ts";
 import { readService } from "../service/read-service.ts";
 import { withNamesInLabels } from "../service/short-names.ts";
+import type { Fork } from "../state/fork-rows.ts";
 import { predefinedName } from "../state/predefined-networks.ts";
 import { STACK_LABEL, scoped, unscoped } from "../state/stack-names.ts";
-import { type Fork, forkedName } from "./fork.ts";
+import { forkedName } from "./fork.ts";
 
 /** Gives the objects of a request the names of a fork. Names that are the fork's already stay. */
 

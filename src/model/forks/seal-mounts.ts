@@ -1,11 +1,12 @@
 import type { Mount, ServiceSpec } from "../api/service-spec.ts";
 import { hostPathOf, isOfTheSystem, writtenPaths } from "../service/host-paths.ts";
 import { powerOfMount } from "../service/host-power.ts";
+import type { Fork } from "../state/fork-rows.ts";
 import { STACK_LABEL } from "../state/stack-names.ts";
 import { cleanPath, isInside } from "../text/clean-path.ts";
 import { directoryName, isDirectory, readDirectory } from "../volumes/directories.ts";
 import { staysReadOnly } from "./escapes.ts";
-import { type Fork, forkedVolumeName } from "./fork.ts";
+import { forkedVolumeName } from "./fork.ts";
 
 /**
  * Gives a fork storage of its own. A *root* is a directory of the host for which the fork has a volume. A

@@ -11,8 +11,9 @@ import { INTERNAL_LABEL } from "../service/options/internal.ts";
 import { labelsWith } from "../service/options/option.ts";
 import { readService } from "../service/read-service.ts";
 import { isWildcard } from "../state/edge.ts";
+import type { Fork } from "../state/fork-rows.ts";
 import { scoped } from "../state/stack-names.ts";
-import { type Fork, SITE_USERS } from "./fork.ts";
+import { SITE_USERS } from "./fork.ts";
 
 /** Takes production's host names from the services of a fork, and gives one site the fork's own name. */
 

@@ -18,10 +18,10 @@ import { AFTER_LABEL, formatDependencies } from "../service/options/start-order.
 import { readService } from "../service/read-service.ts";
 import { fullNames } from "../service/start-order.ts";
 import { isPlacedNowhere, placedNowhere } from "../service/stopped-spec.ts";
+import type { Fork } from "../state/fork-rows.ts";
 import { predefinedName } from "../state/predefined-networks.ts";
 import { STACK_LABEL, scoped, unscoped } from "../state/stack-names.ts";
 import { whyEscapes } from "./escapes.ts";
-import type { Fork } from "./fork.ts";
 import { forkRequest } from "./rename.ts";
 import { rootsOf, sealMounts } from "./seal-mounts.ts";
 import { firstSite, sealSites, siteUsersSecret } from "./seal-sites.ts";

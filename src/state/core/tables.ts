@@ -1,6 +1,5 @@
 import { assert } from "../../base/errors.ts";
 import { newSortedTexts, type SortedSet } from "../../base/sorted-set.ts";
-import type { Fork } from "../../model/forks/fork.ts";
 import { affinityNames } from "../../model/service/affinity.ts";
 import { labelledHosts } from "../../model/service/host-routes.ts";
 import { hasMounts } from "../../model/service/local-volumes.ts";
@@ -8,6 +7,7 @@ import { mainNameOf } from "../../model/service/options/companion.ts";
 import { awaitedNames } from "../../model/service/start-order.ts";
 import { withStopFields } from "../../model/service/stored-stops.ts";
 import type { Backup, Bucket as BucketRow } from "../../model/state/bucket-rows.ts";
+import type { Fork } from "../../model/state/fork-rows.ts";
 import type { Receiver } from "../../model/state/receiver-rows.ts";
 import type { Release } from "../../model/state/release-rows.ts";
 import type { RowMeta } from "../../model/state/row-meta.ts";

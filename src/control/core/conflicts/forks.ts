@@ -1,9 +1,10 @@
 import type { Labels, NamedSpec } from "../../../model/api/service-spec.ts";
-import { type Fork, forkOf } from "../../../model/forks/fork.ts";
+import { forkOf } from "../../../model/forks/fork.ts";
 import { forkOwning, isSealedNetwork, whyUnsealed } from "../../../model/forks/seal-check.ts";
 import { claimsOf } from "../../../model/service/claims.ts";
 import { FORK_LABEL, FORK_SITE_LABEL } from "../../../model/service/options/fork.ts";
 import { readService } from "../../../model/service/read-service.ts";
+import type { Fork } from "../../../model/state/fork-rows.ts";
 import type { Network } from "../../../model/state/rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { composeCommand } from "../../../model/text/compose-commands.ts";

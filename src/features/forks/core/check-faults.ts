@@ -4,11 +4,12 @@ import { MS_PER_HOUR, MS_PER_MINUTE } from "../../../base/units.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import { verdictOf, works } from "../../../control/core/services/verdict.ts";
 import { whyEscapes } from "../../../model/forks/escapes.ts";
-import { type Fork, forkedVolumeName } from "../../../model/forks/fork.ts";
+import { forkedVolumeName } from "../../../model/forks/fork.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { siteInFork } from "../../../model/service/site-checks.ts";
 import type { StartResult } from "../../../model/state/bucket-rows.ts";
 import { conditionLabels, hasConditionWith } from "../../../model/state/conditions.ts";
+import type { Fork } from "../../../model/state/fork-rows.ts";
 import { releasesOf } from "../../../model/state/releases.ts";
 import { hostnameOf, type Service } from "../../../model/state/rows.ts";
 import {

@@ -3,7 +3,6 @@ import { servicesOfStack } from "../../../control/core/lookup.ts";
 import type { LeftOut } from "../../../model/answers/fork-views.ts";
 import type { StackRequest } from "../../../model/answers/stack-request.ts";
 import type { NamedSpec } from "../../../model/api/service-spec.ts";
-import type { Fork } from "../../../model/forks/fork.ts";
 import { leftOutOf } from "../../../model/forks/seal.ts";
 import { serviceCode } from "../../../model/service/code.ts";
 import {
@@ -16,6 +15,7 @@ import { readService } from "../../../model/service/read-service.ts";
 import { declaredRole, roleOf, runsContinuously } from "../../../model/service/role.ts";
 import { apiSpecOf, type Intent, placedNowhere } from "../../../model/service/stopped-spec.ts";
 import { isStopped } from "../../../model/service/stopping.ts";
+import type { Fork } from "../../../model/state/fork-rows.ts";
 import type { Release } from "../../../model/state/release-rows.ts";
 import { currentOf, lastDownOf, releasesOf } from "../../../model/state/releases.ts";
 import { type Service, specRowId } from "../../../model/state/rows.ts";

@@ -1,6 +1,6 @@
 import { nodeHostname } from "../../../control/core/lookup.ts";
 import type { ForkView } from "../../../model/answers/fork-views.ts";
-import type { Fork } from "../../../model/forks/fork.ts";
+import type { Fork } from "../../../model/state/fork-rows.ts";
 import type { StateView } from "../../../model/state/view.ts";
 
 export function forkView(view: StateView, fork: Omit<Fork, "version" | "updatedAtMs">): ForkView {

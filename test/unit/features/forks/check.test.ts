@@ -12,7 +12,7 @@ import { BUCKET_OPERATIONS } from "../../../../src/features/backups/ops/bucket.t
 import { type CheckDeps, runStartChecks } from "../../../../src/features/forks/check.ts";
 import { findProblems } from "../../../../src/features/status/problems.ts";
 import { needsAttention } from "../../../../src/model/answers/problem.ts";
-import { FORK_LEASE_MS, type Fork } from "../../../../src/model/forks/fork.ts";
+import { FORK_LEASE_MS } from "../../../../src/model/forks/fork.ts";
 import { forkRequest } from "../../../../src/model/forks/rename.ts";
 import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
 import {
@@ -21,6 +21,7 @@ import {
   type StartResult,
 } from "../../../../src/model/state/bucket-rows.ts";
 import { EDGE_ID } from "../../../../src/model/state/edge.ts";
+import type { Fork } from "../../../../src/model/state/fork-rows.ts";
 import { never } from "../../../support/control-calls.ts";
 import { NO_TIMEOUT } from "../../../support/eventually.ts";
 import { exactly } from "../../../support/exactly.ts";

@@ -1,8 +1,9 @@
 import { MS_PER_HOUR } from "../../../../base/units.ts";
 import { nodeHostname } from "../../../../control/core/lookup.ts";
 import type { Problem } from "../../../../model/answers/problem.ts";
-import { type Fork, forkOf, isFork } from "../../../../model/forks/fork.ts";
+import { forkOf, isFork } from "../../../../model/forks/fork.ts";
 import { formatBytes } from "../../../../model/service/resources.ts";
+import type { Fork } from "../../../../model/state/fork-rows.ts";
 import type { StateView } from "../../../../model/state/view.ts";
 import { composeCommand } from "../../../../model/text/compose-commands.ts";
 import { duration } from "../../../../model/text/durations.ts";
