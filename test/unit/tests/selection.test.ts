@@ -48,6 +48,7 @@ t.test("--all runs everything but the virtual machines, and --only whole levels"
       "more-seeds",
       "mutants",
       "outcome-table",
+      "site-releases",
       "undo-months",
       "volume-pairs",
     ].map(name => `test/sim/${name}.test.ts`),
