@@ -4,7 +4,16 @@ const FOUNDATION = "^src/(base|model)/";
 const COMPOSE_READER = "^cli/(compose-file|stack/requests)/";
 const MANAGER = "raft|state|orchestrator|scheduler|allocator|dispatcher|control";
 /** A feature may import those before it. */
-const FEATURES = ["project-files", "volumes", "standby", "backups", "edge", "releases", "forks", "status"];
+const FEATURES = [
+  "project-files",
+  "volumes",
+  "standby",
+  "backups",
+  "edge",
+  "releases",
+  "forks",
+  "status",
+];
 
 module.exports = {
   forbidden: [

@@ -307,8 +307,8 @@ t.test("invalid services are refused with Docker's texts", async t => {
     ],
     [
       "a label that does not exist",
-      labelled({ "swarmd.frobnicate": "1" }),
-      `${INVALID}unknown label swarmd.frobnicate: swarmd's labels are ${LABELS}`,
+      labelled({ "swarmd.nothing-like-it": "1" }),
+      `${INVALID}unknown label swarmd.nothing-like-it: swarmd's labels are ${LABELS}`,
     ],
     [
       "a label with a wrong value",
