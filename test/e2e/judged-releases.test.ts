@@ -94,7 +94,7 @@ t.test(
     const closed = { status: 400, search: 400, order: "stop-first" } as const;
     t.match(await site.up(closed), {
       code: 1,
-      stderr: /shop.test answers with 400, unlike before the release/,
+      stdout: /shop.test answers with 400, unlike before the release/,
     });
     await site.visited(250, () => says("shop_web serves almost none of its visitors"));
     t.match(await site.up(closed), {
