@@ -52,7 +52,7 @@ export async function awaitOutcome(
   const since = new Map<Stage, number>();
   const waitedFor = (stage: Stage): number =>
     clock.monoMs() - since.getOrInsert(stage, clock.monoMs());
-  // A short fault of the Engine or the bucket is no alarm, so a restore gets a second attempt.
+  // A short fault of the Engine or the bucket must not alert anyone, so a restore gets a second attempt.
   let isSecondAttempt = false;
   const judgeFailure = async (fork: Fork): Promise<Outcome | null> => {
     if (waitedFor("failure") < HOST_REPORT_MS) return null;

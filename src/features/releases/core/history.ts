@@ -283,7 +283,7 @@ export function appendRelease(
   const changes: Change[] = rows.map(row => ({ op: "create", table: "releases", row }));
   // The last release is no longer watched, so it gets its final state. It counts as deployed if all its
   // services work by now, unless the check of its sites is unfinished and has noted a doubt. Otherwise an
-  // unfinished release is `replaced`, and a failed one stays failed. A closed page is no doubt, so that a
+  // unfinished release is `replaced`, and a failed one stays failed. A closed page is ignored, so that a
   // rollback of the next release does not reopen it.
   if (isOpen && (unproven.length === 0 || last.state === "deploying")) {
     const { isOpen: isUnjudged, notes = [], isClosing, inMaintenance } = last.sites ?? {};

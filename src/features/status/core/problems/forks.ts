@@ -9,7 +9,7 @@ import { composeCommand } from "../../../../model/text/compose-commands.ts";
 import { duration } from "../../../../model/text/durations.ts";
 import { usersOf } from "../../../../model/volumes/users.ts";
 
-/** A fork exists to be broken, so what happens inside it is no problem. Only its existence is reported. */
+/** Users break forks on purpose, so faults inside one are not reported. Only its existence is. */
 
 /** A temporary fork that is still there so long after its end needs attention. */
 const REMOVAL_MS = MS_PER_HOUR;
@@ -21,7 +21,7 @@ const PURPOSES: Readonly<Record<Fork["purpose"], string>> = {
 };
 
 /**
- * Whether the service, project or volume with this name belongs to a fork. The name's prefix is no proof,
+ * Whether the service, project or volume with this name belongs to a fork. The prefix does not prove it,
  * because that of another project may begin with it.
  */
 export function isOfFork(view: StateView, owner: string): boolean {
