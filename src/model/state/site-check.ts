@@ -143,18 +143,21 @@ export function answerText(
 export interface Lockout {
   readonly site: string;
   readonly status: number;
+  /** Set if the checked page gives 400, but the last visitors were served. */
+  readonly isOnlyPage?: true;
 }
 
 /**
  * Whether an answer shows that a lockout lasts. A change gets the same answer before and after, so a
- * comparison alone would take it for the usual one.
+ * comparison alone would take it for the usual one. The recorded status may be that of a restart, such as
+ * 503, so any closure counts.
  */
 export function showsLockout(
   { lockout }: { readonly lockout?: Lockout | null },
   site: string,
   status: number,
 ): boolean {
-  return lockout?.site === site && lockout.status === status;
+  return lockout?.site === site && (lockout.status === status || isClosure(status));
 }
 
 /** What the sites of a project have answered around a release. */

@@ -10,7 +10,8 @@ import { type Lockout, NO_ANSWER, SITE_CHECKS_MAX } from "../../../model/state/s
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { askTask, canBeAsked, type SitesDeps } from "./answers.ts";
-import { isSuspicious, lockoutStatus } from "./core/lockout.ts";
+import { isSuspicious, nextLockout } from "./core/lockout.ts";
+import type { PageWatch } from "./page-watch.ts";
 
 /** The interval between checks. A site that only redirects is always suspicious, and must not be flooded. */
 const CHECK_INTERVAL_MS = 25_000;
@@ -23,24 +24,21 @@ export type ResponsesBySite = ReadonlyMap<string, readonly LastResponses[]>;
  * answers nearly all requests with 400 or an endless redirect (core/lockout.ts).
  */
 export async function checkLockout(
-  deps: SitesDeps,
+  deps: SitesDeps & { readonly pages: PageWatch },
   id: string,
   responses: ResponsesBySite,
   signal: AbortSignal,
 ): Promise<void> {
-  const { store, clock } = deps;
+  const { store, clock, pages } = deps;
   const service = store.view.table("services").get(id);
   if (service === undefined) return;
   const known = service.lockout ?? null;
   const found = await Promise.all(
     sitesToCheck(store.view, service, responses).map(async (site): Promise<Lockout | null> => {
       const checked = await askSite(deps, service, site, signal);
-      const status = lockoutStatus(
-        responses.get(site) ?? [],
-        checked,
-        known?.site === site ? known.status : null,
-      );
-      return status === null ? null : { site, status };
+      const hosts = responses.get(site) ?? [];
+      const wasOpen = pages.hasSucceeded(stackOf(service.spec.Labels), site);
+      return nextLockout(known?.site === site ? known : null, { site, hosts, checked, wasOpen });
     }),
   );
   const lockout = found.find(result => result !== null) ?? null;

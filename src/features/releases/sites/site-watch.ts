@@ -56,13 +56,13 @@ export async function watchSites(deps: SitesDeps, signal: AbortSignal): Promise<
   };
   const checkReplicas = ({ id }: Service): void =>
     start(`replicas ${id}`, inner => watchReplicas(deps, id, inner));
+  const pages = new PageWatch(deps);
   const traffic = new TrafficWatch({
     ...deps,
     checkReplicas,
     checkLockout: ({ id }, responses) =>
-      start(`lockout ${id}`, inner => checkLockout(deps, id, responses, inner)),
+      start(`lockout ${id}`, inner => checkLockout({ ...deps, pages }, id, responses, inner)),
   });
-  const pages = new PageWatch(deps);
   const judgeDeps = { ...deps, traffic, pages };
   const checkPages = ({ id, spec }: Service): void => {
     if (view.table("edge").size === 0 || siteKeys(view, spec).length === 0) return;

@@ -8,6 +8,7 @@ import {
   BAD_REQUEST,
   isClosure,
   isErrorStatus,
+  type Lockout,
   NO_ANSWER,
   REDIRECT_LOOP,
 } from "../../../../model/state/site-check.ts";
@@ -26,28 +27,37 @@ export function isSuspicious(hosts: readonly LastResponses[]): boolean | null {
   return count < REQUESTS_MIN ? null : unserved >= SHARE_UNSERVED * count;
 }
 
-/**
- * The status that locks visitors out, or null. A lockout does not end just because visitors give up.
- *
- * @param checked - the status that swarmd's own request has got; null if the site is not checked.
- * @param known - the previous result.
- */
-export function lockoutStatus(
-  hosts: readonly LastResponses[],
-  checked: number | null,
-  known: number | null,
-): number | null {
+export interface LockoutEvidence {
+  readonly site: string;
+  readonly hosts: readonly LastResponses[];
+  /** The status that swarmd's own request has got. Null if the site is not checked. */
+  readonly checked: number | null;
+  /** Whether the checked page gave 2xx before any closure. */
+  readonly wasOpen: boolean;
+}
+
+/** The site's lockout after one more check, or null. It does not end just because visitors give up. */
+export function nextLockout(
+  known: Lockout | null,
+  { site, hosts, checked, wasOpen }: LockoutEvidence,
+): Lockout | null {
   const suspicion = isSuspicious(hosts);
-  // With too few visitors to tell, the previous result stands.
-  const isLockedOut = suspicion ?? known !== null;
-  if (checked === BAD_REQUEST || checked === REDIRECT_LOOP) return isLockedOut ? checked : null;
+  if (checked === BAD_REQUEST || checked === REDIRECT_LOOP) {
+    if (suspicion) return { site, status: checked };
+    // With too few visitors to tell, the previous result stands.
+    if (known === null || suspicion === null) return known && { ...known, status: checked };
+    // Served visitors do not reopen a closed page. They may have come before it closed, or for other pages.
+    const isClosed = checked === BAD_REQUEST && (wasOpen || known.isOnlyPage);
+    return isClosed ? { site, status: checked, isOnlyPage: true } : null;
+  }
   // A known lockout lasts if the site now gives no answer, a closure or a server error.
   if (checked === NO_ANSWER) return known;
-  if (checked !== null && isClosure(checked) && known !== null) return checked;
-  if (checked !== null && isErrorStatus(checked)) return known === null ? null : checked;
+  if (checked !== null && isClosure(checked) && known !== null)
+    return { ...known, status: checked };
+  if (checked !== null && isErrorStatus(checked)) return known && { ...known, status: checked };
   // swarmd's own request is served, or the site has no check. Then only 400 for many clients is proof.
   const refusesMany = hosts.some(
     host => host.refusedClients >= REFUSED_CLIENTS_MIN && host.badRequests >= host.redirects,
   );
-  return suspicion && refusesMany ? BAD_REQUEST : null;
+  return suspicion && refusesMany ? { site, status: BAD_REQUEST } : null;
 }

@@ -270,7 +270,8 @@ function lockoutProblems(
 ): readonly Problem[] {
   if (!lockout || !open.some(site => routeKey(site) === lockout.site)) return [];
   // 400 is a closure too, but usually comes from a setting that concerns all pages.
-  const isPageClosed = isClosure(lockout.status) && lockout.status !== BAD_REQUEST;
+  const isPageClosed =
+    isClosure(lockout.status) && (lockout.status !== BAD_REQUEST || lockout.isOnlyPage === true);
   const advice = isPageClosed ? `. ${CLOSURE_ADVICE}` : (LOCKOUT_ADVICE[lockout.status] ?? "");
   const { status: level, receivers: kind } = CONSEQUENCES[isPageClosed ? "degraded" : "broken"];
   return [
