@@ -9,6 +9,12 @@ export async function listForks(context: CliContext): Promise<readonly ForkView[
   return (await orNull(context.client().own("GET /swarmd/v1/forks", {}))) ?? [];
 }
 
+/** Returns whether a removed fork had this name. */
+export async function freeForkName(context: CliContext, name: string): Promise<boolean> {
+  const answer = context.client().own("DELETE /swarmd/v1/forks/{name}/name", { params: { name } });
+  return (await orNull(answer))?.isFreed === true;
+}
+
 /** The further column of a list of projects. Without forks, the list stays that of docker. */
 export function forkColumns(
   forks: readonly ForkView[],

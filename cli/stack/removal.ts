@@ -4,6 +4,7 @@ import { type ApiClient, ApiError, filtersQuery } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending } from "../follow.ts";
+import { freeForkName } from "../releases/forks.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
 import { stackApi } from "./api.ts";
 import { type Kinds, removeStack } from "./requests/remove.ts";
@@ -78,6 +79,8 @@ export async function removeAll(context: CliContext, stack: string): Promise<rea
   const hadReleases = await forgetReleases(context.client(), stack);
   if (removed.length > 0) return removed;
   if (hadReleases) context.out(`Removing the releases of ${stack}\n`);
+  else if (await freeForkName(context, stack))
+    context.out(`${stack} is no longer the name of a fork\n`);
   else context.warn(`Nothing found in stack: ${stack}`);
   return removed;
 }

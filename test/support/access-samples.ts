@@ -194,6 +194,7 @@ const SAMPLES: { readonly [K in RequestName]?: (p: string, view: Rows) => Sample
   "POST /swarmd/v1/forks/{name}": p => ({ params: [`${p}-test`], json: { Of: p } }),
   "GET /swarmd/v1/forks/{name}/lookups": stack,
   "POST /swarmd/v1/forks/{name}/renew": stack,
+  "DELETE /swarmd/v1/forks/{name}/name": stack,
   "DELETE /swarmd/v1/forks/{name}": stack,
   "GET /swarmd/v1/stacks/{name}/paths": stack,
   "GET /swarmd/v1/stacks/{name}/directory-edits": stack,

@@ -3,7 +3,7 @@ import { refusePlainly } from "../../control/core/errors.ts";
 import { nodeHostname } from "../../control/core/lookup.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
 import { whyEscapes } from "../../model/forks/escapes.ts";
-import { forkedVolumeName } from "../../model/forks/fork.ts";
+import { existingFork, forkedVolumeName } from "../../model/forks/fork.ts";
 import { type ForkNames, isVolumeOfFork } from "../../model/forks/own-volumes.ts";
 import type { MeasuredVolume, VolumeReport } from "../../model/node/volume-work.ts";
 import { hostPathOf } from "../../model/service/host-paths.ts";
@@ -158,7 +158,7 @@ function checkNamesAreFree(
     if (other !== undefined) refuse(other.name, nodeHostname(view, nodeId));
   }
   // For a node that does not answer, the records must do. Those from before the fork cannot be its own.
-  const sinceMs = view.table("forks").get(fork.id)?.createdAtMs ?? Number.POSITIVE_INFINITY;
+  const sinceMs = existingFork(view, fork.id)?.createdAtMs ?? Number.POSITIVE_INFINITY;
   const record = targets
     .flatMap(name => view.volumesNamed(name))
     .find(row => !reports.has(row.nodeId) && row.createdAtMs < sinceMs && !isDormant(view, row));

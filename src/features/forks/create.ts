@@ -4,13 +4,14 @@ import { refusePlainly } from "../../control/core/errors.ts";
 import { objectNamed, revise } from "../../control/core/services/versions.ts";
 import type { ForkPlan, ForkRequest } from "../../model/answers/fork-views.ts";
 import { parseDestination } from "../../model/forks/allowed.ts";
-import { FORK_LEASE_MS, SITE_USERS } from "../../model/forks/fork.ts";
+import { existingFork, FORK_LEASE_MS, SITE_USERS } from "../../model/forks/fork.ts";
 import { hostName } from "../../model/service/options/host-names.ts";
 import type { Change } from "../../model/state/change.ts";
 import type { Fork } from "../../model/state/fork-rows.ts";
 import type { Provenance } from "../../model/state/release-rows.ts";
 import { releasesOf } from "../../model/state/releases.ts";
 import { STACK_LABEL, scoped } from "../../model/state/stack-names.ts";
+import type { StateView } from "../../model/state/view.ts";
 import { provenanceFields } from "../releases/ops/provenance.ts";
 import { planCopy } from "./copy-plan.ts";
 import { sourceOf } from "./core/source.ts";
@@ -51,12 +52,11 @@ export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<
   const { name, request, isCheck = false } = args;
   const { Of: of = "", AtMs: atMs = null } = request;
   const isOfBackup = isCheck || atMs !== null;
-  const stored = (): Fork | undefined => view.table("forks").get(name);
-  const made = stored();
+  const made = existingFork(view, name);
   // The first try has lost its answer.
   if (made?.requestId === args.id) return planOf(ctx, args, made, []);
   checkName(view, name, of);
-  const settings = settingsOf(args, made);
+  const settings = settingsOf(args, view.table("forks").get(name));
   const isSettled = (): boolean => releasesOf(view, of).at(-1)?.state !== "deploying";
   if (!isOfBackup && !isSettled()) await ctx.waitFor(["releases"], isSettled, RELEASE_WAIT_MS);
   checkProduction(view, of, isOfBackup);
@@ -66,7 +66,7 @@ export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<
   const attempt = async (): Promise<ForkPlan> => {
     checkName(view, name, of);
     if (settings.host !== "") checkHostIsFree(view, name, settings.host);
-    const earlier = stored();
+    const earlier = existingFork(view, name);
     const row: NewFork = {
       ...copy,
       ...settings,
@@ -89,10 +89,11 @@ export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<
     if (!args.isPlan) {
       if (earlier !== undefined && !request.Refreshes)
         refusePlainly(`the fork ${name} exists, and a refresh would discard its data`);
-      const write: Change = earlier
-        ? { op: "update", table: "forks", row, ifVersion: earlier.version }
-        : { op: "create", table: "forks", row };
-      await ctx.submit([write, ...(row.host === "" || keepsPassword ? [] : newLogin(ctx, args))]);
+      const writes: readonly Change[] = earlier
+        ? [{ op: "update", table: "forks", row, ifVersion: earlier.version }]
+        : [...freeingOf(view, name), { op: "create", table: "forks", row }];
+      const login = row.host === "" || keepsPassword ? [] : newLogin(ctx, args);
+      await ctx.submit([...writes, ...login]);
     }
     const plan = planOf(
       ctx,
@@ -103,6 +104,13 @@ export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<
     return { ...plan, isRefresh: earlier !== undefined, keepsPassword };
   };
   return ctx.exclusive([`stack/${name}`, "host names"], () => againIfStale(attempt));
+}
+
+/** Deletes the row of a fork of which only the name is left. Empty for any other name. */
+export function freeingOf(view: StateView, id: string): readonly Change[] {
+  const fork = view.table("forks").get(id);
+  if (fork?.state !== "removed") return [];
+  return [{ op: "delete", table: "forks", id, ifVersion: fork.version }];
 }
 
 /** The settings of the request. A refresh keeps those that it does not name. */

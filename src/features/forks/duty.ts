@@ -39,7 +39,7 @@ function goalOf(fork: Fork | undefined): string {
 }
 
 function hasWork({ state, awaitsRelease }: Fork): boolean {
-  return state === "started" ? awaitsRelease === true : state !== "failed";
+  return state === "started" ? awaitsRelease === true : state !== "failed" && state !== "removed";
 }
 
 /** Runs on the leader, until the signal aborts. */
@@ -140,12 +140,15 @@ async function advanceFork(deps: ForkDeps, fork: Fork, signal: AbortSignal): Pro
   await removeData(deps, fork, signal);
   if (fork.state === "clearing")
     return record(deps, fork, { state: "copying", message: "" }, signal);
-  await change(deps, fork, signal, ({ id, version }) => ({
-    op: "delete",
-    table: "forks",
-    id,
-    ifVersion: version,
-  }));
+  await change(deps, fork, signal, endOf);
+}
+
+/** A lasting fork leaves its name, or a script's `down -v && up` would start production's file unsealed. */
+function endOf(fork: Fork): Change {
+  if (fork.purpose !== "staging")
+    return { op: "delete", table: "forks", id: fork.id, ifVersion: fork.version };
+  const emptied = { message: "", nodeId: "", volumes: [], allowed: [], host: "" };
+  return patchOf("forks", fork, { ...emptied, state: "removed" });
 }
 
 /** Makes the fork's first release. */

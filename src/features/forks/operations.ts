@@ -5,13 +5,13 @@ import { refusePlainly } from "../../control/core/errors.ts";
 import { operation } from "../../control/operation.ts";
 import type { None } from "../../control/views.ts";
 import type { ForkView } from "../../model/answers/fork-views.ts";
-import { FORK_LEASE_MS } from "../../model/forks/fork.ts";
+import { existingFork, existingForks, FORK_LEASE_MS } from "../../model/forks/fork.ts";
 import { patchOf } from "../../model/state/change.ts";
 import type { Fork } from "../../model/state/fork-rows.ts";
 import type { StateView } from "../../model/state/view.ts";
 import { ofStack } from "../releases/ops/stacks.ts";
 import { forkView } from "./core/views.ts";
-import { startFork } from "./create.ts";
+import { freeingOf, startFork } from "./create.ts";
 import { refusedLookups } from "./refused-lookups.ts";
 
 /** A plan may wait for a release, read the bucket and measure volumes. */
@@ -22,7 +22,7 @@ interface Named {
 }
 
 function findFork(view: StateView, name: string): Fork {
-  const fork = view.table("forks").get(name);
+  const fork = existingFork(view, name);
   if (fork === undefined) throw new SwarmError("not_found", `there is no fork ${name}`);
   return fork;
 }
@@ -41,11 +41,20 @@ export async function renewFork(ctx: OperationContext, { name }: Named): Promise
 /** Has the leader remove the fork with all that it has. Does nothing if there is none. */
 async function removeFork(ctx: OperationContext, { name }: Named): Promise<None> {
   await againIfStale(async () => {
-    const fork = ctx.view.table("forks").get(name);
+    const fork = existingFork(ctx.view, name);
     if (fork !== undefined && fork.state !== "removing")
       await ctx.submit([patchOf("forks", fork, { state: "removing", message: "" })]);
   });
   return {};
+}
+
+/** Lets an ordinary project have the name of a removed fork. */
+function freeName(ctx: OperationContext, { name }: Named): Promise<{ readonly isFreed: boolean }> {
+  return againIfStale(async () => {
+    const changes = freeingOf(ctx.view, name);
+    if (changes.length > 0) await ctx.submit(changes);
+    return { isFreed: changes.length > 0 };
+  });
 }
 
 export const FORK_OPERATIONS = {
@@ -65,7 +74,7 @@ export const FORK_OPERATIONS = {
     kind: "read",
     access: { role: "view", on: ofAnyProject, show: only((fork: ForkView) => fork.name) },
     run: ({ view }: OperationContext): readonly ForkView[] =>
-      [...view.table("forks").all()].map(fork => forkView(view, fork)),
+      existingForks(view).map(fork => forkView(view, fork)),
   }),
   "fork.lookups": operation({
     kind: "leader",
@@ -84,6 +93,12 @@ export const FORK_OPERATIONS = {
     repeatable: true,
     access: { role: "deploy", on: ofStack },
     run: removeFork,
+  }),
+  "fork.freeName": operation({
+    kind: "write",
+    repeatable: true,
+    access: { role: "deploy", on: ofStack },
+    run: freeName,
   }),
 };
 

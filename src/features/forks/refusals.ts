@@ -7,7 +7,7 @@ import { refusePlainly } from "../../control/core/errors.ts";
 import { nodeHostname, servicesOfStack } from "../../control/core/lookup.ts";
 import { isLimited, owns } from "../../model/access/projects.ts";
 import type { NamedSpec } from "../../model/api/service-spec.ts";
-import { isFork } from "../../model/forks/fork.ts";
+import { existingFork } from "../../model/forks/fork.ts";
 import { isRehearsalName } from "../../model/forks/rehearsal-name.ts";
 import { firstSite } from "../../model/forks/seal-sites.ts";
 import { claimsOf } from "../../model/service/claims.ts";
@@ -50,8 +50,8 @@ export function checkName(view: StateView, name: string, of: string): void {
     const rule = "use up to 50 lower-case letters, digits and hyphens";
     throw new SwarmError("invalid_argument", `'${name}' is not a valid name for a fork: ${rule}`);
   }
-  if (isFork(view, name)) {
-    const other = view.table("forks").get(name)?.of;
+  const other = existingFork(view, name)?.of;
+  if (other !== undefined) {
     if (other !== of) refusePlainly(`${name} is a fork of ${other}: choose another name`);
     return;
   }

@@ -50,4 +50,10 @@ export const FORK_ROUTES = [
     operation: "fork.remove",
     help: "Starts to remove a fork, with its services, networks, secrets, configs, releases and data.",
   }),
+  operationRoute({
+    method: "DELETE",
+    pattern: "/swarmd/v1/forks/{name}/name",
+    operation: "fork.freeName",
+    help: "Frees the name of a removed fork, under which nothing can be deployed until then.",
+  }),
 ] as const satisfies readonly ApiRoute[];

@@ -46,6 +46,7 @@ const STATE_TEXTS: Readonly<Record<Fork["state"], string>> = {
   started: "",
   failed: ", failed",
   removing: ", being removed",
+  removed: ", removed",
 };
 
 /** Such as `of shop, 2 h old, 1.2GiB`. The age is that of its data. */

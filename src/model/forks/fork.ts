@@ -16,6 +16,16 @@ export function forkOf(view: StateView, labels: Labels | undefined): Fork | unde
   return view.table("forks").get(stackOf(labels));
 }
 
+/** The fork of this name, unless only its name is left. */
+export function existingFork(view: StateView, name: string): Fork | undefined {
+  const fork = view.table("forks").get(name);
+  return fork?.state === "removed" ? undefined : fork;
+}
+
+export function existingForks(view: StateView): readonly Fork[] {
+  return [...view.table("forks").all()].filter(({ state }) => state !== "removed");
+}
+
 export function isFork(view: StateView, stack: string): boolean {
   return view.table("forks").get(stack) !== undefined;
 }

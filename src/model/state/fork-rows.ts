@@ -19,9 +19,10 @@ export interface Fork extends RowMeta {
    * - `copying`: its volumes are being filled, and it has no services.
    * - `started`: it was deployed, and its releases tell whether it works.
    * - `failed`: it could not be copied or deployed, and `message` says why.
-   * - `removing`: its services and data are being removed, and then this row.
+   * - `removing`: its services and data are being removed. The row of a temporary fork goes with them.
+   * - `removed`: only the name is left, and nothing can be deployed under it.
    */
-  readonly state: "clearing" | "copying" | "started" | "failed" | "removing";
+  readonly state: "clearing" | "copying" | "started" | "failed" | "removing" | "removed";
   readonly message: string;
   /** The number of production's release with which it began. */
   readonly release: number;

@@ -110,7 +110,13 @@ export function forkLeftoversOf({ view, machines }: Scene): readonly string[] {
   );
   return [
     ...objects,
-    ...(["forks", "releases", "backups"] as const).flatMap(table =>
+    // Only a lasting fork may leave its name.
+    ...view
+      .table("forks")
+      .unordered()
+      .filter(({ state, purpose }) => state !== "removed" || purpose !== "staging")
+      .map(({ id }) => `${id} in forks`),
+    ...(["releases", "backups"] as const).flatMap(table =>
       view
         .table(table)
         .unordered()

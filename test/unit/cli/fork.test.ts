@@ -85,6 +85,16 @@ t.test("down -v has the leader remove a fork", async t => {
   t.strictSame((await run(t, "compose -p shop-test down -v --dry-run", answers())).writes, []);
 });
 
+t.test("stack rm frees the name of a removed fork", async t => {
+  const lists = ["services", "networks", "secrets", "configs"].map(one => [`GET /${one}`, []]);
+  const { out, error } = await run(t, "stack rm shop-test", {
+    ...Object.fromEntries(lists),
+    "DELETE /swarmd/v1/stacks/shop-test/releases": { releases: 0 },
+    "DELETE /swarmd/v1/forks/shop-test/name": { isFreed: true },
+  });
+  t.strictSame([error, out], [null, "shop-test is no longer the name of a fork\n"]);
+});
+
 t.test("the lists show a fork, even without services", async t => {
   for (const command of ["compose ls", "stack ls"]) {
     const { out } = await run(t, command, { [LIST]: [FORK], "GET /services": [] });

@@ -12,14 +12,19 @@ import { refusePlainly } from "../errors.ts";
 
 /** Keeps the seal of forks. Only a deployment seals what it is sent, so other clients are refused. */
 
-const STATE_TEXTS: Readonly<Record<Exclude<Fork["state"], "started">, string>> = {
+const STATE_TEXTS: Readonly<Record<Exclude<Fork["state"], "started" | "removed">, string>> = {
   clearing: "is being refreshed: try again when it has its data",
   copying: "does not have its data yet: try again when it has",
   failed: "has failed: fork it again",
   removing: "is being removed",
 };
 
-export function checkStarted({ id, state }: Fork): void {
+export function checkStarted({ id, of, state }: Fork): void {
+  if (state === "removed")
+    refusePlainly(
+      `${id} was a fork of ${of}, and would now run without its seal. To fork again: ` +
+        `${composeCommand(of, `fork ${id}`)}. To free the name: swarmd stack rm ${id}`,
+    );
   if (state !== "started") refusePlainly(`fork ${id} ${STATE_TEXTS[state]}`);
 }
 

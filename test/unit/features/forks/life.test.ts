@@ -3,7 +3,9 @@ import { showResult } from "../../../../src/control/access/rules.ts";
 import { objectNamed } from "../../../../src/control/core/services/versions.ts";
 import { nodeRemoval } from "../../../../src/control/ops/nodes/nodes.ts";
 import { RESTORE_OPERATIONS } from "../../../../src/features/backups/ops/volume-restore.ts";
+import { forkProblems } from "../../../../src/features/status/core/problems/forks.ts";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
+import { existingFork } from "../../../../src/model/forks/fork.ts";
 import { withMounts } from "../../../../src/model/service/edit-spec.ts";
 import { EDGE_ID } from "../../../../src/model/state/edge.ts";
 import type { Fork } from "../../../../src/model/state/fork-rows.ts";
@@ -69,8 +71,7 @@ async function withFork(t: Test): Promise<ForkCluster> {
   return shop;
 }
 
-const rowOf = ({ store }: ForkCluster): Fork | undefined =>
-  store.view.table("forks").get("shop-test");
+const rowOf = ({ store }: ForkCluster): Fork | undefined => existingFork(store.view, "shop-test");
 const runsOf = (shop: ForkCluster): readonly string[] =>
   shop.runs().flatMap(line => (line.startsWith("test_") ? line.slice("test_".length) : []));
 const statesOf = ({ store }: ForkCluster): readonly string[] =>
@@ -255,6 +256,40 @@ t.test("down keeps the seal, and a fork outlasts its production", async t => {
   t.hasStrict(rowOf(shop), { state: "started" });
 });
 
+t.test("nothing is deployed under the name of a removed fork, until it is freed", async t => {
+  const shop = await withFork(t);
+  const name = "shop-test";
+  const remove = async (): Promise<void> => {
+    await shop.call("fork.remove", { name });
+    await shop.run();
+  };
+  t.strictSame(await shop.call("fork.freeName", { name }), { isFreed: false });
+  await shop.fork({ Refreshes: true, Allow: ["mail.example.com:25"] });
+  for (const round of ["down -v", "a repeated script"]) {
+    await remove();
+    await shop.call("stack.down", { name, request: { Forget: true } });
+    await shop.call("stack.forget", { name });
+    await t.rejects(deploy(shop, SHOP, name), /was a fork of shop.*stack rm shop-test/, round);
+  }
+  const spec = { ...projectSpec("web"), Name: "shop-test_web", Labels: { [STACK_LABEL]: name } };
+  const creation = { id: shop.newId(), spec, fallbackName: "", registryAuth: "" };
+  await t.rejects(shop.call("service.create", creation), /was a fork of shop/);
+  await t.rejects(shop.fork({ IsRehearsal: true }), /in use as a fork for staging/);
+  t.strictSame(await shop.call("fork.list", {}), []);
+  t.strictSame(forkProblems(shop.store.view, shop.clock.nowMs()), []);
+
+  const { isRefresh, fork } = await shop.fork();
+  t.strictSame([isRefresh, fork.allowed], [false, []]);
+  await shop.run();
+  t.strictSame(runsOf(shop), RUNS);
+  t.equal(rowOf(shop)?.createdAtMs, fork.createdAtMs);
+
+  await remove();
+  t.strictSame(await shop.call("fork.freeName", { name }), { isFreed: true });
+  t.strictSame(shop.tracesOf(name), []);
+  await t.resolves(shop.call("service.create", creation));
+});
+
 t.test("a restored cluster keeps the seal, and does not wait for the data of a fork", async t => {
   const shop = await withFork(t);
   const access = { address: "/mnt/backups", credentials: {}, password: "" };
@@ -294,7 +329,8 @@ t.test("a leader may die before any step of a copy, a refresh or a removal", asy
       await goal(shop);
       await shop.run(20);
       hasKilled ||= left <= 0;
-      if (goal === goals.at(-1)) t.strictSame(shop.tracesOf("shop-test"), [], `step ${step}`);
+      if (goal === goals.at(-1))
+        t.strictSame(shop.tracesOf("shop-test"), ["forks"], `step ${step}`);
       else t.strictSame([runsOf(shop), statesOf(shop)], [RUNS, ["deployed"]], `step ${step}`);
     }
   }
@@ -314,7 +350,7 @@ t.test("a removal may come before any step of a copy", async t => {
     };
     await shop.run(15);
     shop.beforeStep = () => undefined;
-    if (left <= 0) t.strictSame(shop.tracesOf("shop-test"), [], `step ${step}`);
+    if (left <= 0) t.strictSame(shop.tracesOf("shop-test"), ["forks"], `step ${step}`);
   }
   t.strictSame(runsOf(shop), RUNS);
 });

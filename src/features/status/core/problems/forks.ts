@@ -1,7 +1,7 @@
 import { MS_PER_HOUR } from "../../../../base/units.ts";
 import { nodeHostname } from "../../../../control/core/lookup.ts";
 import type { Problem } from "../../../../model/answers/problem.ts";
-import { forkOf, isFork } from "../../../../model/forks/fork.ts";
+import { existingForks, forkOf, isFork } from "../../../../model/forks/fork.ts";
 import { formatBytes } from "../../../../model/service/resources.ts";
 import type { Fork } from "../../../../model/state/fork-rows.ts";
 import type { StateView } from "../../../../model/state/view.ts";
@@ -33,7 +33,7 @@ export function isOfFork(view: StateView, owner: string): boolean {
 }
 
 export function forkProblems(view: StateView, nowMs: number): readonly Problem[] {
-  return [...view.table("forks").all()].map(fork => {
+  return existingForks(view).map(fork => {
     const { id, of, purpose, state, message, expiresAtMs } = fork;
     const host = nodeHostname(view, fork.nodeId);
     const size = formatBytes(fork.volumes.reduce((sum, { bytes }) => sum + bytes, 0));
