@@ -61,6 +61,7 @@ import { readSpec } from "../../read-spec.ts";
 import type { Create, Filters, None, Ref, ServiceView, Versioned, Written } from "../../views.ts";
 import { createOnce } from "../creation.ts";
 import { dataWarnings } from "./data-warnings.ts";
+import { checkForkVolumes } from "./fork-volumes.ts";
 import { refuseHarms, serviceHarms } from "./harms.ts";
 import { probeRequirements } from "./host-requirements.ts";
 
@@ -121,6 +122,7 @@ async function createService(
   const name = spec.Name;
   // Ask the nodes for the devices that the service needs, so that no task goes to a node without them.
   await probeRequirements(ctx, spec);
+  const ofFork = await checkForkVolumes(ctx, spec);
   if (past !== undefined && ctx.view.table("services").get(id)?.pendingDelete === true) {
     throw new SwarmError(
       "failed_precondition",
@@ -139,6 +141,7 @@ async function createService(
   // Stacks get no affinity warnings, because their services are created in any order.
   const warnings = [
     ...closingNotes(sent, spec),
+    ...ofFork,
     ...volumeWarnings,
     ...usersWarnings(ctx.view, spec),
     ...(stackOf(spec.Labels) ? [] : affinityWarnings(ctx.view, spec)),
@@ -163,6 +166,7 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const rollsBack = isRollback(args.rollback);
   const previous = rollsBack ? findService(ctx.view, args.ref).previousSpec : null;
   await probeRequirements(ctx, given);
+  const ofFork = await checkForkVolumes(ctx, previous ?? given);
   // A stack comes from a file, in which a changed mount is easily overlooked. Other updates name it.
   if (!rollsBack && stackOf(given.Labels) !== "")
     refuseHarms(await serviceHarms(ctx, specsOf([findService(ctx.view, args.ref).spec], [given])));
@@ -208,6 +212,7 @@ async function updateService(ctx: OperationContext, args: UpdateServiceArgs): Pr
   const volumeWarnings = await dataWarnings(ctx, before.id, before.spec);
   const warnings = [
     ...(previous === null ? [] : keptHostNotes(previous, rollbackOf(before, ctx.nowMs).spec)),
+    ...ofFork,
     ...volumeWarnings,
     ...usersWarnings(ctx.view, previous ?? given),
     ...(rollsBack ? [] : skippedHookNotes(ctx.view, before, given)),

@@ -7,6 +7,7 @@ import { refusePlainly } from "../../../control/core/errors.ts";
 import { servicesOfStack } from "../../../control/core/lookup.ts";
 import { withClosedPorts } from "../../../control/core/services/closed-ports.ts";
 import { dryRunContext } from "../../../control/dry-run.ts";
+import { checkForkVolumes } from "../../../control/ops/services/fork-volumes.ts";
 import { refuseHarms } from "../../../control/ops/services/harms.ts";
 import { probeRequirements } from "../../../control/ops/services/host-requirements.ts";
 import { SERVICE_OPERATIONS } from "../../../control/ops/services/services.ts";
@@ -137,6 +138,8 @@ export async function deployProject(
     sent.Services.some(({ Name }) => Name === spec.Name) ? [] : spec,
   );
   const remounted = withSharedFiles(leftOut, [], Remounts);
+  // The plan names new volumes by itself, so the warnings are not needed.
+  for (const spec of [...sent.Services, ...remounted]) await checkForkVolumes(ctx, spec);
   const found = await locateData(ctx, stack, {
     ...sent,
     Services: [...sent.Services, ...remounted],

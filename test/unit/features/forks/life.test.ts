@@ -5,6 +5,7 @@ import { nodeRemoval } from "../../../../src/control/ops/nodes/nodes.ts";
 import { RESTORE_OPERATIONS } from "../../../../src/features/backups/ops/volume-restore.ts";
 import { forkProblems } from "../../../../src/features/status/core/problems/forks.ts";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
+import { NO_SPEC } from "../../../../src/model/api/service-spec.ts";
 import { existingFork } from "../../../../src/model/forks/fork.ts";
 import { withMounts } from "../../../../src/model/service/edit-spec.ts";
 import { EDGE_ID } from "../../../../src/model/state/edge.ts";
@@ -165,6 +166,38 @@ t.test("nothing is replaced that is not a fork of this project", async t => {
   await t.rejects(shop.fork(), /a refresh would discard its data/);
   t.hasStrict(await shop.fork({}, "shop-test", true), { isRefresh: true });
   t.hasStrict(rowOf(shop), { state: "started" });
+});
+
+t.test("a volume that is added to a fork must be new, or its own", async t => {
+  const shop = await withFork(t);
+  const withCache = { ...SHOP, cache: { image: "cache:1", volume: "shop_cache" } };
+  const addToWeb = (Source: string) => {
+    const {
+      id: ref = "",
+      version = 0,
+      spec,
+    } = shop.store.view.serviceByName("shop-test_web") ?? {};
+    return shop.call("service.update", {
+      ref,
+      version,
+      spec: withMounts(spec ?? NO_SPEC, [{ Type: "volume", Source, Target: "/cache" }]),
+      fallbackName: "",
+      registryAuth: "",
+      registryAuthFrom: "",
+      rollback: "",
+    });
+  };
+  shop.volumes.get("n2")?.set("shop-test_cache", 1);
+  const refusal = /n2 has a volume shop-test_cache that does not belong to the fork/;
+  await t.rejects(deploy(shop, withCache, "shop-test"), refusal);
+  await t.rejects(addToWeb("shop-test_cache"), refusal);
+  const { warnings = [] } = await addToWeb("shop-test_new");
+  t.equal(warnings[0], "volume shop-test_new starts empty, without any data of shop");
+
+  shop.volumes.get("n2")?.delete("shop-test_cache");
+  await t.resolves(deploy(shop, withCache, "shop-test"));
+  shop.setNode("n2", "down", "active");
+  await t.rejects(addToWeb("shop-test_other"), /n2 does not say whether it has volume/);
 });
 
 t.test("a fork cannot have the prefix of a volume without a record", async t => {
