@@ -1,8 +1,10 @@
 import type { Person, Role } from "../../model/access/person.ts";
 import { isAtLeast } from "../../model/access/projects.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
+import { forkOf } from "../../model/forks/fork.ts";
 import { powersOf } from "../../model/service/claims.ts";
 import { networkOwnerOf } from "../../model/service/options/companion.ts";
+import type { Fork } from "../../model/state/fork-rows.ts";
 import type { Task } from "../../model/state/rows.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 
@@ -18,11 +20,23 @@ export interface Asked {
   readonly person: Person;
 }
 
-/** The host privileges of a spec. They include those of a service whose network namespace it shares. */
+/** Sealing takes a service's host privileges away, but the fork has what they gave access to. */
+export function powersOfFork(fork: Fork | undefined): readonly string[] {
+  return fork?.isPrivileged ? [`a copy of privileged services of ${fork.of}`] : [];
+}
+
+/**
+ * The host privileges of a spec. They include those of its fork, and of a service whose network namespace
+ * it shares.
+ */
 export function powersIn(view: StateView, spec: ServiceSpec): readonly string[] {
   const main = networkOwnerOf(spec.Labels ?? {});
   const other = main === null ? undefined : view.serviceByName(main);
-  return [...powersOf(spec), ...(other === undefined ? [] : powersOf(other.spec))];
+  return [
+    ...powersOf(spec),
+    ...(other === undefined ? [] : powersOf(other.spec)),
+    ...powersOfFork(forkOf(view, spec.Labels)),
+  ];
 }
 
 /** The host privileges of the task's own spec and of its service's current spec, which may be newer. */

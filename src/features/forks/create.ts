@@ -1,4 +1,5 @@
 import { SwarmError } from "../../base/errors.ts";
+import { powersIn } from "../../control/access/powers.ts";
 import { againIfStale, type OperationContext } from "../../control/context.ts";
 import { refusePlainly } from "../../control/core/errors.ts";
 import { objectNamed, revise } from "../../control/core/services/versions.ts";
@@ -67,6 +68,8 @@ export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<
     checkName(view, name, of);
     if (settings.host !== "") checkHostIsFree(view, name, settings.host);
     const earlier = existingFork(view, name);
+    const specs = sourceOf(view, { ...copy, of, isOfBackup }).services.map(({ spec }) => spec);
+    const isTemporary = settings.purpose !== "staging";
     const row: NewFork = {
       ...copy,
       ...settings,
@@ -77,9 +80,10 @@ export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<
       isOfBackup,
       state: earlier ? "clearing" : "copying",
       message: "",
-      expiresAtMs: settings.purpose === "staging" ? 0 : ctx.nowMs + FORK_LEASE_MS,
+      expiresAtMs: isTemporary ? ctx.nowMs + FORK_LEASE_MS : 0,
+      // The admin who names a lasting fork chooses who may use it.
+      isPrivileged: isTemporary && specs.some(spec => powersIn(view, spec).length > 0),
     };
-    const specs = sourceOf(view, row).services.map(({ spec }) => spec);
     checkRights(ctx, row, specs);
     checkServices(of, specs, Boolean(request.Host));
     const keepsPassword =

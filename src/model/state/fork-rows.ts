@@ -39,6 +39,8 @@ export interface Fork extends RowMeta {
   readonly requestId?: string;
   /** Whether it has the data and the release of a backup, and not the present ones. */
   readonly isOfBackup?: boolean;
+  /** Set for a temporary fork of services with host privileges. Only admins may make one, and use it. */
+  readonly isPrivileged?: boolean;
   /** Set in the state `started` until its first release is recorded. */
   readonly awaitsRelease?: boolean;
 }

@@ -1,9 +1,10 @@
-import { type Asked, powersIn } from "../../../control/access/powers.ts";
+import { type Asked, powersIn, powersOfFork } from "../../../control/access/powers.ts";
 import { sees, shownText } from "../../../control/access/sight.ts";
 import type { Subject } from "../../../control/access/subjects.ts";
 import { ofService } from "../../../control/access/subjects.ts";
 import type { Ref } from "../../../control/views.ts";
 import type { MoveOffer, VolumeDetails } from "../../../model/answers/slot-views.ts";
+import { forkOwning } from "../../../model/forks/seal-check.ts";
 import { COPY_PREFIXES, isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
 import { groupOf, usersOf } from "../../../model/volumes/users.ts";
 
@@ -18,6 +19,8 @@ export function ofVolume({ view }: Asked, { name }: { readonly name: string }): 
   }
   if (COPY_PREFIXES.some(prefix => name.startsWith(prefix)))
     return [{ noun: "volume", ref: name, name, powers: ["a copy of other data"] }];
+  const powers = powersOfFork(forkOwning(view, name));
+  if (powers.length > 0) return [{ noun: "volume", ref: name, name, powers }];
   const users = usersOf(view, name).map(({ service: { spec } }) => {
     return { noun: "volume", ref: name, name: spec.Name, powers: powersIn(view, spec) };
   });

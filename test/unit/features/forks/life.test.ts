@@ -1,9 +1,11 @@
 import t, { type Test } from "tap";
-import { showResult } from "../../../../src/control/access/rules.ts";
+import { checkOperation, showResult } from "../../../../src/control/access/rules.ts";
+import { ofService } from "../../../../src/control/access/subjects.ts";
 import { objectNamed } from "../../../../src/control/core/services/versions.ts";
 import { nodeRemoval } from "../../../../src/control/ops/nodes/nodes.ts";
 import { RESTORE_OPERATIONS } from "../../../../src/features/backups/ops/volume-restore.ts";
 import { forkProblems } from "../../../../src/features/status/core/problems/forks.ts";
+import { ofVolume } from "../../../../src/features/volumes/ops/access.ts";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
 import { NO_SPEC } from "../../../../src/model/api/service-spec.ts";
 import { existingFork } from "../../../../src/model/forks/fork.ts";
@@ -234,6 +236,29 @@ t.test("forking needs the rights for both projects, and for what production uses
   const all = await shop.call("fork.list", {});
   t.strictSame(showResult(shop.context(), OPERATIONS["fork.list"].access, all), []);
   await t.rejects(shop.call("fork.remove", { name: "shop-test" }), { code: "permission_denied" });
+});
+
+t.test("a rehearsal that only an admin may make is only for admins", async t => {
+  const ann = { name: "ann", rights: [{ project: "shop", role: "deploy" }] } as const;
+  const name = "shop_rehearsal-3fa2";
+  for (const isPrivileged of [false, true]) {
+    const services = { ...SHOP, files: isPrivileged ? { bind: "/srv/uploads" } : {} };
+    const shop = await production(t, services);
+    await shop.fork({ IsRehearsal: true }, name);
+    shop.person = ann;
+    const expect = (what: string, use: () => unknown) =>
+      isPrivileged
+        ? t.rejects(async () => use(), /only a cluster admin/, what)
+        : t.resolves(async () => use(), what);
+    await expect("a volume that no service mounts yet", () =>
+      checkOperation(shop.context(), { role: "deploy", on: ofVolume }, { name: `${name}_data` }),
+    );
+    await shop.run();
+    await expect("a service", () =>
+      checkOperation(shop.context(), { role: "deploy", on: ofService }, { ref: `${name}_files` }),
+    );
+    await expect("a new service", () => deploy(shop, { spy: { image: "web:1" } }, name));
+  }
 });
 
 t.test("a refresh keeps the host name, its password and the destinations", async t => {
