@@ -1,9 +1,10 @@
 import { errorMessage } from "../../src/base/errors.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
+import { isNamedIn } from "../../src/model/forks/rehearsal-name.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
 import { showsStop } from "../../src/model/service/stopped-spec.ts";
-import { scoped, stackOf } from "../../src/model/state/stack-names.ts";
+import { stackOf } from "../../src/model/state/stack-names.ts";
 import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import { claimedVolumes } from "../../src/model/volumes/owners.ts";
 import type { CliContext } from "../context.ts";
@@ -177,10 +178,8 @@ export async function volumes(
   const claimed = new Set(chosen.flatMap(claimedVolumes));
   const isOwn = ({ name, service }: VolumeView): boolean =>
     claimed.has(name) ||
-    (name.startsWith(scoped(stack, "")) &&
-      (isNamed
-        ? chosen.some(({ Name }) => Name === service)
-        : service.startsWith(scoped(stack, ""))));
+    (isNamedIn(stack, name) &&
+      (isNamed ? chosen.some(({ Name }) => Name === service) : isNamedIn(stack, service)));
   const rows = [...Map.groupBy(all.filter(isOwn), ({ name }) => name)]
     .map(([name, copies]) => ({ name, copies }))
     .sort((a, b) => a.name.localeCompare(b.name));

@@ -11,8 +11,7 @@ import { canonicalIp } from "../text/ip.ts";
 /**
  * The destinations that a fork may reach (`Fork.allowed`). Specs need nothing for them: the allocator
  * connects each new task on a network of such a fork to the ingress network, whose rules let only these
- * connections pass. So a fork's first destination works only for tasks that are created after it. Any other
- * change of the list applies at once.
+ * connections pass. The list changes only in a refresh, which replaces all tasks.
  */
 
 const HOST_AND_PORT = /^(?:\[([^\]]*:[^\]]*)\]|([^:]+)):([0-9]+)$/;

@@ -1,6 +1,7 @@
+import { isNamedIn } from "../forks/rehearsal-name.ts";
 import { releasesOf } from "../state/releases.ts";
 import type { Service, Task } from "../state/rows.ts";
-import { scoped, stackOf } from "../state/stack-names.ts";
+import { stackOf } from "../state/stack-names.ts";
 import { isTerminal, isWanted } from "../state/task-state.ts";
 import { type StateView, specOfTask } from "../state/view.ts";
 import { sameContainers } from "./kept-containers.ts";
@@ -17,7 +18,7 @@ export function dataChangedAtMs(view: StateView, stack: string): number {
   return view
     .table("volumes")
     .unordered()
-    .filter(({ serviceName }) => serviceName.startsWith(scoped(stack, "")))
+    .filter(({ serviceName }) => isNamedIn(stack, serviceName))
     .reduce((ms, { updatedAtMs }) => Math.max(ms, updatedAtMs), 0);
 }
 

@@ -1,7 +1,8 @@
 import type { ServiceSpec } from "../api/service-spec.ts";
+import { isNamedIn } from "../forks/rehearsal-name.ts";
 import { readService } from "../service/read-service.ts";
 import type { Service } from "../state/rows.ts";
-import { scoped, stackOf } from "../state/stack-names.ts";
+import { stackOf } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";
 
 /**
@@ -31,6 +32,5 @@ export function otherClaimant(view: StateView, stack: string, name: string): Ser
  * gone, so only the prefixes of the names decide.
  */
 export function wasOfOtherProject(stack: string, volume: string, service: string): boolean {
-  const isOwn = (name: string): boolean => name.startsWith(scoped(stack, ""));
-  return service.includes("_") && !isOwn(service) && !isOwn(volume);
+  return service.includes("_") && !isNamedIn(stack, service) && !isNamedIn(stack, volume);
 }

@@ -9,7 +9,9 @@ import { ofVolume } from "../../../../src/features/volumes/ops/access.ts";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
 import { NO_SPEC } from "../../../../src/model/api/service-spec.ts";
 import { existingFork } from "../../../../src/model/forks/fork.ts";
+import { isNamedIn } from "../../../../src/model/forks/rehearsal-name.ts";
 import { withMounts } from "../../../../src/model/service/edit-spec.ts";
+import { dataChangedAtMs } from "../../../../src/model/service/proven.ts";
 import { EDGE_ID } from "../../../../src/model/state/edge.ts";
 import type { Fork } from "../../../../src/model/state/fork-rows.ts";
 import { releasesOf } from "../../../../src/model/state/releases.ts";
@@ -411,6 +413,26 @@ t.test("a removal may come before any step of a copy", async t => {
     if (left <= 0) t.strictSame(shop.tracesOf("shop-test"), ["forks"], `step ${step}`);
   }
   t.strictSame(runsOf(shop), RUNS);
+});
+
+t.test("the volumes of a rehearsal do not count as production's", async t => {
+  const shop = await production(t);
+  const { view } = shop.store;
+  const before = dataChangedAtMs(view, "shop");
+  await shop.fork({ IsRehearsal: true }, "shop_rehearsal-3fa2");
+  await shop.run();
+  t.ok(dataChangedAtMs(view, "shop_rehearsal-3fa2") > before);
+  t.equal(dataChangedAtMs(view, "shop"), before);
+  const names = [
+    "shop_rehearsal-3fa2",
+    "shop_rehearsal-room_db",
+    "shop_rehearsal-3fa2_db",
+    "shops_db",
+  ];
+  t.strictSame(
+    names.map(name => isNamedIn("shop", name)),
+    [true, true, false, false],
+  );
 });
 
 t.test("a rehearsal stays while it is renewed, and is gone soon after", async t => {
