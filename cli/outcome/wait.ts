@@ -1,3 +1,4 @@
+import { NOT_RUN } from "../../src/model/answers/verdict.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -49,7 +50,8 @@ export function findingText({ state, code, service, text }: Finding): string {
 }
 
 export function progressLine(stack: string, { service, state, text }: Finding): string {
-  return `${unscoped(stack, service)}: ${text}${state === "succeeded" ? ", ready" : ""}`;
+  const isReady = state === "succeeded" && text !== NOT_RUN;
+  return `${unscoped(stack, service)}: ${text}${isReady ? ", ready" : ""}`;
 }
 
 /** Prints a line for each service and site of a stack whose state has changed. */

@@ -2,6 +2,7 @@ import type { Route, WebSocketRoute } from "playwright-core";
 import t, { type Test } from "tap";
 import type { ApiService } from "../../cli/types.ts";
 import { SwarmError } from "../../src/base/errors.ts";
+import { MS_PER_HOUR } from "../../src/base/units.ts";
 import { servicesOfStack } from "../../src/control/core/lookup.ts";
 import { newBackup } from "../../src/features/backups/core/bucket-view.ts";
 import { NO_SPEC, type ServiceSpec } from "../../src/model/api/service-spec.ts";
@@ -19,7 +20,7 @@ import { browserBlocker, PageBrowser } from "../support/page-browser.ts";
 import { EDGE, MARKUP, type PageCluster } from "../support/page-cluster.ts";
 import { OLDER_LINES } from "../support/page-nodes.ts";
 import { projectSpec } from "../support/project-cluster.ts";
-import { aStatus, aTask } from "../support/rows.ts";
+import { aFork, aStatus, aTask } from "../support/rows.ts";
 
 /** Tests in a real browser what `swarmd ui` does with a compose project, also during outages. */
 
@@ -63,6 +64,13 @@ t.test("a compose project has only actions that work", { skip: browserBlocker() 
   await browser.go("#/stacks/shop");
   await page.getByText("swarmd compose up").waitFor();
   t.strictSame(await actions(), ["Stop…", "Start…", "Restart…", "Down…"]);
+
+  const row = aFork({ id: "shop", of: "live", dataAtMs: Date.now() - 2.1 * MS_PER_HOUR });
+  store.put({ op: "create", table: "forks", row });
+  await page.reload();
+  await page.getByRole("heading", { name: /shop sealed fork of live, 2 h.* old/ }).waitFor();
+  await browser.go("#/");
+  await page.getByRole("cell", { name: /shop fork of live, 2 h.* old/ }).waitFor();
 });
 
 const BUCKET = {

@@ -15,3 +15,6 @@ export interface ServiceVerdict {
 }
 
 export type NamedVerdict = ServiceVerdict & { readonly id: string; readonly name: string };
+
+/** The reason of a job that is done without having run. */
+export const NOT_RUN = "does not run";

@@ -6,7 +6,9 @@ import { withHeartbeat } from "../../../cli/format/heartbeat.ts";
 import { Progress } from "../../../cli/format/progress.ts";
 import { SendMeter } from "../../../cli/format/send-meter.ts";
 import type { Finding, ReasonCode } from "../../../cli/outcome/core/operation.ts";
+import { progressLine } from "../../../cli/outcome/wait.ts";
 import { ReleaseProgress } from "../../../cli/releases/release-progress.ts";
+import { NOT_RUN } from "../../../src/model/answers/verdict.ts";
 import { runProgram } from "../../support/cli-rig.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -68,4 +70,10 @@ t.test("a log is never silent for 10 s, unless the user is asked", async t => {
   );
   const waits = ["the build (18 s)", "the backup (28 s)", "the backup (37 s)"];
   t.equal(output, `a step\n${waits.map(one => `Still waiting: ${one}\n`).join("")}`);
+});
+
+t.test("a job that does not run is not called ready", async t => {
+  const job = { service: "shop_migrate", state: "succeeded", code: "working" } as const;
+  t.equal(progressLine("shop", { ...job, text: NOT_RUN }), "migrate: does not run");
+  t.equal(progressLine("shop", { ...job, text: "completed" }), "migrate: completed, ready");
 });

@@ -1,7 +1,7 @@
 import { NO_IDS } from "../../../base/ids.ts";
 import { MS_PER_MINUTE, NS_PER_MS } from "../../../base/units.ts";
 import type { ServiceCondition } from "../../../model/answers/service-report.ts";
-import type { ServiceVerdict } from "../../../model/answers/verdict.ts";
+import { NOT_RUN, type ServiceVerdict } from "../../../model/answers/verdict.ts";
 import {
   hasCrashed,
   LOOP_CRASHES,
@@ -281,7 +281,7 @@ function judge(draft: ServiceDraft, replicas: readonly Task[][], evidence: Evide
       const hasRun = draft
         .slots()
         .some(slot => slot.tasks.some(({ status }) => status.state === "complete"));
-      return { state: "done", condition: "working", reason: hasRun ? "completed" : "does not run" };
+      return { state: "done", condition: "working", reason: hasRun ? "completed" : NOT_RUN };
     }
     const isRunning = live.some(({ status }) => status.state === "running");
     return withStartDeadline(draft, tasks, {
