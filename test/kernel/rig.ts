@@ -13,8 +13,8 @@ import { testFolder } from "../support/test-labs.ts";
 export interface KernelRig {
   readonly lab: BareHosts;
   readonly first: VirtualMachine;
-  readonly second: VirtualMachine;
-  /** The arguments of `swarmd up` for both. */
+  readonly others: readonly VirtualMachine[];
+  /** The arguments of `swarmd up` for all servers. */
   readonly targets: readonly string[];
   /** The command on the laptop. */
   readonly program: string;
@@ -28,18 +28,34 @@ export function until<T>(what: string, probe: () => Promise<T>): Promise<NonNull
   return eventually(probe, { what, ...EMULATED });
 }
 
-/** Two virtual machines, and a laptop with swarmd. After a failure, their logs are in `.lab-failures/`. */
-export async function kernelRig(t: Test, name: string): Promise<KernelRig> {
+/** A rig with two servers. */
+export async function kernelRig(
+  t: Test,
+  name: string,
+): Promise<KernelRig & { readonly second: VirtualMachine }> {
+  // m7 is left for `lab.boot`.
+  const rig = await rigWith(t, name, ["m8", "m9"]);
+  const [second] = rig.others;
+  if (second === undefined) throw new Error("two machines have booted");
+  return { ...rig, second };
+}
+
+/** Virtual machines, and a laptop with swarmd. After a failure, their logs are in `.lab-failures/`. */
+export async function rigWith(
+  t: Test,
+  name: string,
+  machines: readonly string[],
+): Promise<KernelRig> {
   const lab = await BareHosts.create(testFolder(name), DIGITALOCEAN);
   t.teardown(() => lab.down());
   const program = await installOnLaptop(lab);
-  // m7 is left for `lab.boot`.
-  const [first, second] = await VirtualMachine.boot(lab, ["m8", "m9"]);
-  if (first === undefined || second === undefined) throw new Error("two machines have booted");
+  const servers = await VirtualMachine.boot(lab, machines);
+  const [first, ...others] = servers;
+  if (first === undefined) throw new Error("a machine has booted");
   t.teardown(async () => {
     if (t.passing()) return;
     await mkdir(".lab-failures", { recursive: true });
-    for (const server of [first, second]) {
+    for (const server of servers) {
       const log = await server.sh("journalctl -n 5000").catch(String);
       await writeFile(`.lab-failures/${name}-${server.name}.log`, log);
     }
@@ -51,8 +67,8 @@ export async function kernelRig(t: Test, name: string): Promise<KernelRig> {
   return {
     lab,
     first,
-    second,
-    targets: [first, second].map(({ addr }) => `root@${addr}`),
+    others,
+    targets: servers.map(({ addr }) => `root@${addr}`),
     program,
     run,
     loadImages: ({ addr }) => run("docker", "-H", `ssh://root@${addr}`, "load", "-q", "-i", images),

@@ -17,6 +17,7 @@ export const EMULATED = { timeoutMs: 1_800_000, everyMs: 3_000 };
 export class VirtualMachine {
   readonly name: string;
   readonly addr: string;
+  readonly addr6: string;
   readonly #plan: HostPlan;
   readonly #lab: BareHosts;
   #qemu: ChildProcess | null = null;
@@ -26,6 +27,7 @@ export class VirtualMachine {
     this.#plan = planHost(name, PUBLIC_NETWORK);
     this.name = name;
     this.addr = this.#plan.addr;
+    this.addr6 = this.#plan.addr6;
   }
 
   /** Boots machines in the network of the lab's laptop. They end with the lab. */
@@ -91,7 +93,7 @@ export class VirtualMachine {
 
   /** systemd takes the laptop's key and the address from the firmware (systemd.system-credentials(7)). */
   async #credentials(): Promise<string[]> {
-    const network = `Address=${this.addr}/${this.#plan.prefixBits}\nGateway=${clientAddr(PUBLIC_NETWORK)}`;
+    const network = `Address=${this.addr}/${this.#plan.prefixBits}\nAddress=${this.addr6}/64\nGateway=${clientAddr(PUBLIC_NETWORK)}`;
     const all = {
       "ssh.authorized_keys.root": await readFile(
         join(this.#lab.home, ".ssh/id_ed25519.pub"),
