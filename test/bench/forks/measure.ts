@@ -113,7 +113,8 @@ export async function measureForks(lab: Lab, size: Size, rounds: number): Promis
     const counts = await inCopy("psql -Atc 'SELECT count(*) FROM ballast'; ls /uploads | wc -l");
     if (counts.trim().split(/\s+/).join() !== `${size.mb * 1_000},${size.files}`)
       throw new Error(`the copy has other numbers of rows and files: ${counts}`);
-    await sh(`swarmd compose -p ${COPY} down -v; sync`);
+    // `stack rm` frees the name of a fork for the script.
+    await sh(`swarmd compose -p ${COPY} down -v; swarmd stack rm ${COPY}; sync`);
     const { failed, answers, errors } = load;
     const copy = { ...times, pauseS: pauses.longestS(), failed, requests: failed + answers.length };
     console.log(kind, JSON.stringify(copy), ...errors);
