@@ -25,6 +25,7 @@ import { authHeader } from "../stack/requests/service-image.ts";
 import type { ApiNode } from "../types.ts";
 import { Builds, type BuiltImage } from "./builds.ts";
 import { architectureOf, byFrequency } from "./core/architectures.ts";
+import type { HeldImage } from "./core/held-images.ts";
 import { nextBuildTag, repositoryName } from "./core/names.ts";
 import { KEEPS_IMAGE } from "./core/plan-text.ts";
 import type {
@@ -44,15 +45,6 @@ import { sendImage } from "./send-image.ts";
 const SENDS_AT_ONCE = 3;
 const WITHOUT_PULL = "To continue without a newer image: swarmd compose up --pull missing";
 const ONE_BY_ONE = "They run different images of this name: deploy each alone, with --no-deps";
-
-/** The image that a service runs now. */
-export interface HeldImage {
-  /** The name of the source from which it was deployed. */
-  readonly name: string;
-  readonly ready: ReadyImage;
-  /** What `swarmd compose pull` has found since, with its digest. */
-  readonly pulled?: string | undefined;
-}
 
 export interface PrepareOptions {
   readonly stack: string;

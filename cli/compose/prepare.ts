@@ -3,16 +3,14 @@ import type { ServiceProgress } from "../../src/model/answers/stack-views.ts";
 import type { ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { CHECKOUT_LABEL } from "../../src/model/project-files/file-traits.ts";
 import { SINGLE_FILE } from "../../src/model/project-files/fill-plan.ts";
-import { imageVolumesOf } from "../../src/model/service/image-volumes.ts";
 import { isClusterImage } from "../../src/model/service/options/cluster-image.ts";
-import { PULLED_LABEL } from "../../src/model/service/options/compose.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { repositoryOf } from "../../src/model/text/reference.ts";
-import { IMAGE_LABEL, taggedImage } from "../compose-file/core/names.ts";
 import { isExecutable, readBytes } from "../compose-file/read-bytes.ts";
 import type { CliContext } from "../context.ts";
 import { registryAuth } from "../stack/requests/registry-auth.ts";
 import { rememberArguments, withRememberedArguments } from "./build-arguments.ts";
+import { type HeldImage, heldImage } from "./core/held-images.ts";
 import { withImageVolumes } from "./core/image-volumes.ts";
 import { hasLeftFiles } from "./core/path-labels.ts";
 import { factsOf } from "./core/path-memory.ts";
@@ -25,7 +23,7 @@ import type { WithheldFiles } from "./core/withheld-files.ts";
 import { refuseMissingSubmodules } from "./git-facts.ts";
 import { statusOf } from "./open.ts";
 import { cachedInspector } from "./path-content.ts";
-import { type HeldImage, prepareSources } from "./prepare-sources.ts";
+import { prepareSources } from "./prepare-sources.ts";
 import { PathVolumes } from "./remember.ts";
 
 export interface PrepareFlags {
@@ -168,16 +166,6 @@ async function imagesToGet(
 
 function isOfRegistry({ ready: { image } }: HeldImage): boolean {
   return image.includes("@") && !isClusterImage(image);
-}
-
-/** None if another client has given the service another image. */
-function heldImage(spec: ServiceSpec): readonly (readonly [string, HeldImage])[] {
-  const { name: service, labels, image, placement, isCompose } = readService(spec);
-  const { [IMAGE_LABEL]: name = "" } = labels;
-  const withoutDigest = (text: string): string => taggedImage(text.split("@", 1)[0] ?? "");
-  const isSame = isClusterImage(image) || withoutDigest(image) === withoutDigest(name);
-  const ready = { image, platforms: placement.platforms, ...imageVolumesOf(labels) };
-  return isCompose && isSame ? [[service, { name, ready, pulled: labels[PULLED_LABEL] }]] : [];
 }
 
 /** `{}` in base64: the user has no credentials for the registry. */
