@@ -1,8 +1,4 @@
-import {
-  type BackupRow,
-  type BackupView,
-  backupRows,
-} from "../../src/model/answers/bucket-views.ts";
+import { type BackupRow, backupRows, NOT_IN_USE } from "../../src/model/answers/bucket-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, faultText } from "../errors.ts";
@@ -76,21 +72,22 @@ async function followBackups(
   names: readonly string[],
   timeout: string | undefined,
   way: {
-    readonly isOpen: (backup: BackupView) => boolean;
-    readonly problemOf: (backup: BackupView) => string;
-    readonly doneText: (backup: BackupView) => string;
+    readonly isOpen: (backup: BackupRow) => boolean;
+    /** Null if the work was not done, because the volume has gone out of use. */
+    readonly problemOf: (backup: BackupRow) => string | null;
+    readonly doneText: (backup: BackupRow) => string;
   },
 ): Promise<void> {
   const open = new Set(names);
   const problems: string[] = [];
   const afterwards = "The work continues in the background. See: swarmd bucket status";
   await follow(context, { afterwards, timeout }, async () => {
-    const { backups } = await context.client().own("GET /swarmd/v1/bucket");
+    const backups = backupRows(await context.client().own("GET /swarmd/v1/bucket"));
     for (const name of open) {
       const backup = backups.find(other => other.name === name);
       if (backup !== undefined && way.isOpen(backup)) continue;
       open.delete(name);
-      const problem = backup === undefined ? "it is no longer backed up" : way.problemOf(backup);
+      const problem = (backup && way.problemOf(backup)) ?? "it is no longer backed up";
       if (problem !== "") problems.push(`${name}: ${problem}`);
       else if (backup !== undefined) context.out(`${name}: ${way.doneText(backup)}\n`);
     }
@@ -101,10 +98,15 @@ async function followBackups(
 
 /** An empty name means everything. */
 export async function backUp(context: CliContext, volume: string, timeout?: string): Promise<void> {
+  const { backups } = await context.client().own("GET /swarmd/v1/bucket");
   const names = await context.client().own("POST /swarmd/v1/bucket/backup", { query: { volume } });
+  // A volume that is out of use leaves the planned backups when the bucket has its last copy.
+  const isUpload = (name: string): boolean =>
+    backups.some(backup => backup.name === name && backup.schedule === NOT_IN_USE);
   await followBackups(context, names, timeout, {
-    isOpen: ({ isBusy }) => isBusy,
-    problemOf: ({ failure }) => failure?.message ?? "",
+    isOpen: ({ isBusy = false }) => isBusy,
+    problemOf: ({ name, failure, schedule }) =>
+      failure?.message ?? (schedule === NOT_IN_USE && !isUpload(name) ? null : ""),
     doneText: backedUpText,
   });
 }
@@ -112,8 +114,8 @@ export async function backUp(context: CliContext, volume: string, timeout?: stri
 export async function checkBucket(context: CliContext): Promise<void> {
   const names = await context.client().own("POST /swarmd/v1/bucket/check");
   await followBackups(context, names, undefined, {
-    isOpen: ({ isChecking }) => isChecking,
-    problemOf: ({ check }) => check?.problem ?? "",
+    isOpen: ({ isChecking = false }) => isChecking,
+    problemOf: ({ check, schedule }) => (schedule === NOT_IN_USE ? null : (check?.problem ?? "")),
     doneText: () => "the newest backup is complete",
   });
 }

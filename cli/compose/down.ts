@@ -144,8 +144,14 @@ export async function takeDown(
   const outcome = await afterJobs(context, name, options, () =>
     context.client().own("POST /swarmd/v1/stacks/{name}/down", input),
   );
-  if (outcome.backedUpAtMs !== undefined)
-    context.out(`${name} is backed up, as it was at ${dateText(outcome.backedUpAtMs)}.\n`);
+  if (outcome.backedUpAtMs !== undefined) {
+    const time = dateText(outcome.backedUpAtMs);
+    context.out(
+      outcome.isUploading
+        ? `Saved the data of ${time} on the hosts. To wait for its upload: swarmd bucket backup\n`
+        : `${name} is backed up, as it was at ${time}.\n`,
+    );
+  }
   printPlan(context, outcome, options);
   if (options.dryRun) return;
   const isPart = isNamed || chosen.length < all.length;

@@ -207,7 +207,7 @@ t.test("a project goes back as a whole", { skip }, async t => {
   });
 
   await t.test("the data from before a down outlasts the migration of the next up", async t => {
-    t.match(await compose("down"), /shop is backed up/);
+    t.match(await compose("down"), /Saved the data of|shop is backed up/);
     await edit("after-down", DROP);
     const [advice = "none"] = /restore --at \S+/.exec(await compose("up")) ?? [];
     await compose(`${advice} --yes`);

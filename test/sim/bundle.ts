@@ -43,6 +43,7 @@ const SCENARIOS = [
   "outcomes",
   "interruptions",
   "containers",
+  "last-backup",
 ] as const;
 
 /** Without any, it is the simulation of the whole cluster. */
@@ -79,7 +80,9 @@ export async function buildSimulator(
   scenario: Scenario = {},
 ): Promise<Simulator> {
   const folder = SCENARIOS.find(name => scenario[name]) ?? "";
-  const standIns = ["project", "outcomes", "interruptions", "containers"].includes(folder)
+  const standIns = ["project", "outcomes", "interruptions", "containers", "last-backup"].includes(
+    folder,
+  )
     ? [withStandIns(ROOT)]
     : [];
   const dir = await mkdtemp(join(tmpdir(), "swarmd-sim-"));

@@ -16,6 +16,7 @@ import { type Change, isStale } from "../../model/state/change.ts";
 import { currentNumber } from "../../model/state/releases.ts";
 import { backupOf, bucketOf, isCopyInUse } from "../../model/volumes/backups.ts";
 import { whyHeld } from "../../model/volumes/holds.ts";
+import { homesOf } from "../../model/volumes/homes.ts";
 import { hostOf } from "../../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../recovery/repositories.ts";
@@ -39,6 +40,7 @@ import {
   START_AGAIN,
   type WorkItem,
 } from "./core/schedule.ts";
+import { usersOfSource } from "./core/sources.ts";
 import type { JointBackup } from "./joint-backup.ts";
 import { failure } from "./restic.ts";
 
@@ -66,6 +68,9 @@ const RETRY_MS = 1_000;
 type Confirmed = BackupResult & { readonly order?: number };
 /** Returns the fields to change in a row. `index` is the row's position in the work item. */
 type Edit = (row: Backup, index: number) => Partial<BackupFields>;
+
+/** Writes the receipt for the volumes' snapshots of that time, and returns its order. */
+type Confirm = (names: readonly string[], atMs: number, nodeId?: string) => Promise<number>;
 
 function clearUnclaimed({ isUnclaimed }: Backup): Partial<BackupFields> {
   return isUnclaimed ? { isUnclaimed: false } : {};
@@ -109,6 +114,7 @@ export class BackupRun {
     try {
       if (this.#bucket === undefined) return;
       if (this.#item.kind === "backup") await this.#backUp(this.#bucket, signal);
+      else if (this.#item.kind === "upload") await this.#uploadLastCopy(this.#bucket, signal);
       else await this.#check(this.#bucket, signal);
     } catch (error) {
       if (signal.aborted) return;
@@ -199,12 +205,76 @@ export class BackupRun {
     }
   }
 
-  /** Copies the item to the bucket and writes its receipt. Throws the reason if the backup fails. */
-  async #copy(bucket: Bucket, id: string, signal: AbortSignal): Promise<Confirmed> {
-    const { store, cluster, catalog } = this.#deps;
-    const { nodeId, blocker } = this.#item;
+  /**
+   * Uploads the held copy of a volume that gets no further backups, as after `compose down`. It records no
+   * `run`: if the services returned, a new leader would resume that as a backup, which replaces the copy.
+   */
+  async #uploadLastCopy(bucket: Bucket, signal: AbortSignal): Promise<void> {
+    const { store, clock, logger } = this.#deps;
+    const [row] = this.#rows;
+    if (!row?.unsent) return;
+    const { id: name, unsent } = row;
+    const atMs = clock.nowMs();
+    const upload = async (): Promise<Confirmed | null> => {
+      const node = nodeOf(store.view, unsent.nodeId);
+      if (node === undefined) return null;
+      if (isGone(node)) throw failure("that host is down");
+      return this.#sendHeld(
+        this.#jobFor(bucket),
+        name,
+        unsent,
+        await this.#open(bucket, signal),
+        signal,
+      );
+    };
+    const sent = await upload().catch(errorMessage);
+    signal.throwIfAborted();
+    const ended = { run: null, isRequested: false };
+    if (sent !== null && typeof sent !== "string") {
+      const {
+        bytes: [bytes = 0],
+        pauseMs,
+        order,
+      } = sent;
+      await this.#write(
+        ({ last, isAwaited }) => ({
+          ...ended,
+          failure: null,
+          unsent: null,
+          // The volume may have been removed or replaced since the copy, so its generation is not claimed.
+          last: {
+            atMs: unsent.atMs,
+            bytes,
+            pauseMs,
+            generation: last?.generation ?? 0,
+            ...(order && { order }),
+          },
+          isAwaited: isAwaited || homesOf(store.view, name).length > 0,
+        }),
+        signal,
+      );
+      return this.#release(unsent, signal);
+    }
+    const message = sent ?? "the copy is gone. The project gets a new backup when it is up again";
+    logger.error("a backup has failed", { volumes: [name], error: message });
+    // Nothing brings a lost copy back, so it is a problem only until the copy would be a day old.
+    const isGivenUp =
+      sent === null && row.failure !== null && Math.abs(atMs - unsent.atMs) > MS_PER_DAY;
+    await this.#write(
+      ({ failure }) => ({
+        ...ended,
+        failure: { atMs, message, count: (failure?.count ?? 0) + 1 },
+        ...(isGivenUp && { unsent: null }),
+      }),
+      signal,
+    );
+  }
+
+  /** Throws unless the item may be written to the bucket. */
+  async #open(bucket: Bucket, signal: AbortSignal): Promise<Confirm> {
+    const { store, catalog } = this.#deps;
+    const { blocker } = this.#item;
     const names = this.#rows.map(row => row.id);
-    const [first] = this.#rows;
     if (bucket.isPaused) throw failure("backups are paused");
     if (blocker !== null) throw failure(blocker);
     // Throws while a hold forbids backups of the volumes, because this node may have outdated data.
@@ -226,41 +296,44 @@ export class BackupRun {
       checkNotBlocked();
       await this.#write(() => ({ order }), signal);
     };
+    return (sent, atMs, nodeId = this.#deps.nodeId) => {
+      const host = nodeId === this.#deps.nodeId ? undefined : hostOf(store.view, nodeId);
+      return catalog.complete(bucket, { names: sent, atMs, host }, record, signal);
+    };
+  }
+
+  #jobFor(bucket: Bucket): BackupJob {
+    const { view } = this.#deps.store;
+    const volumes = this.#rows.map(({ id: name, generation }) => {
+      const repository = resticRepository(bucket, name);
+      return { ...copiedSource(view, name), generation, repository };
+    });
+    const pauseLimitMs = pauseLimitOf(view, this.#item.names);
+    return { action: "backup", volumes, before: [], pauseLimitMs, writer: writerOf(bucket) };
+  }
+
+  /** Copies the item to the bucket and writes its receipt. Throws the reason if the backup fails. */
+  async #copy(bucket: Bucket, id: string, signal: AbortSignal): Promise<Confirmed> {
+    const { store, cluster } = this.#deps;
+    const { nodeId } = this.#item;
+    const names = this.#rows.map(row => row.id);
+    const [first] = this.#rows;
+    const confirm = await this.#open(bucket, signal);
     if (first?.id === CLUSTER_BACKUP) {
       const { atMs, bytes, fault } = await cluster.backUp(bucket, first.generation, signal);
-      const order = await catalog.complete(bucket, { names, atMs }, record, signal);
+      const order = await confirm(names, atMs);
       if (fault !== null) throw failure(fault);
       return { pauseMs: 0, bytes: [bytes], order };
     }
-    const volumes = this.#rows.map(({ id: name, generation }) => {
-      const repository = resticRepository(bucket, name);
-      return { ...copiedSource(store.view, name), generation, repository };
-    });
-    const job = {
-      action: "backup",
-      volumes,
-      before: [],
-      pauseLimitMs: pauseLimitOf(store.view, names),
-      writer: writerOf(bucket),
-    } as const;
-    await this.#sendEarlierCopies(
-      job,
-      id,
-      sent => catalog.complete(bucket, sent, record, signal),
-      signal,
-    );
+    const job = this.#jobFor(bucket);
+    await this.#sendEarlierCopies(job, id, confirm, signal);
     const before = commandsBefore(store.view, nodeId, names);
     if (typeof before === "string") throw failure(before);
     const { result } = await this.#runJob({ ...job, before }, id, signal);
-    if (result?.atMs === undefined || result.bytes.length !== volumes.length)
+    if (result?.atMs === undefined || result.bytes.length !== names.length)
       throw failure("the node has backed up other volumes");
     if (this.#isOutdated(id)) throw failure("a volume has moved during its backup");
-    const { atMs } = result;
-    const host = nodeId === this.#deps.nodeId ? undefined : hostOf(store.view, nodeId);
-    return {
-      ...result,
-      order: await catalog.complete(bucket, { names, atMs, host }, record, signal),
-    };
+    return { ...result, order: await confirm(names, result.atMs, nodeId) };
   }
 
   /**
@@ -279,14 +352,11 @@ export class BackupRun {
     );
   }
 
-  /** Uploads the held copies that a release needs, because the new copy is about to replace them. */
+  /** Uploads the held copies that are still needed, because the new copy is about to replace them. */
   async #sendEarlierCopies(
     job: BackupJob,
     id: string,
-    confirm: (sent: {
-      readonly names: readonly string[];
-      readonly atMs: number;
-    }) => Promise<unknown>,
+    confirm: Confirm,
     signal: AbortSignal,
   ): Promise<void> {
     const {
@@ -301,24 +371,38 @@ export class BackupRun {
     for (const row of rows) {
       const needed = neededCopy(view, row);
       if (needed === null) continue;
-      const { nodeId, atMs } = needed;
-      const upload = {
-        ...job,
-        volumes: job.volumes.filter(({ name }) => name === row.id),
-        heldAtMs: atMs,
-      };
+      const { nodeId } = needed;
       // The copy may be on a node that the volume has left since. If that node is gone, give the copy up,
       // or it would block all further backups.
-      const report =
+      const sent =
         isGone(nodeOf(view, nodeId)) && nodeId !== this.#item.nodeId
           ? null
-          : await this.#jobs.run(nodeId, upload, signal, `${id}-${row.id}`);
-      if (report?.result?.atMs === atMs) await confirm({ names: [row.id], atMs });
-      else logger.error("the copy from before a release is lost", { volume: row.id });
+          : await this.#sendHeld(job, row.id, needed, confirm, signal, `${id}-${row.id}`);
+      if (sent === null) logger.error("the copy from before a release is lost", { volume: row.id });
     }
     await this.#write(() => ({ unsent: null }), signal);
     this.#hasYieldedToRestore = rows.some(row => isCopyInUse(view, row.id));
     if (this.#hasYieldedToRestore) throw failure("a restore reads the previous copy");
+  }
+
+  /** Uploads one held copy, and writes its receipt. Null if its node does not have it any more. */
+  async #sendHeld(
+    job: BackupJob,
+    name: string,
+    { nodeId, atMs }: UnsentCopy,
+    confirm: Confirm,
+    signal: AbortSignal,
+    id?: string,
+  ): Promise<Confirmed | null> {
+    const volumes = job.volumes.filter(volume => volume.name === name);
+    const { result } = await this.#jobs.run(
+      nodeId,
+      { ...job, volumes, heldAtMs: atMs },
+      signal,
+      id,
+    );
+    if (result?.atMs !== atMs) return null;
+    return { ...result, order: await confirm([name], atMs, nodeId) };
   }
 
   /** Lets the node remove its held copy. If that fails, the next backup removes it. */
@@ -408,6 +492,10 @@ export class BackupRun {
 
   async #cleanUp(bucket: Bucket, signal: AbortSignal, { mayBeFull = false } = {}): Promise<void> {
     const { store, catalog, clock, logger } = this.#deps;
+    // The services may have been removed during the backup, and the retention in their labels with them.
+    const hasLabels = ({ id }: Backup): boolean =>
+      id === CLUSTER_BACKUP || usersOfSource(store.view, id).length > 0;
+    if (!this.#rows.every(hasLabels)) return;
     const volumes = this.#rows.map(({ id }) => ({
       name: id,
       keep: backupPolicyOf(store.view, id).keep,

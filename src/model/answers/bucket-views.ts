@@ -8,13 +8,16 @@ import { duration } from "../text/durations.ts";
  * the cluster that has the backups. A *check* restores a backup as a test.
  */
 
+/** The schedule of data that gets no further backups, as after `compose down`. */
+export const NOT_IN_USE = "not in use";
+
 /** The backup schedule of one volume, and its last results. */
 export interface BackupView {
   /** The name of a volume, `PROJECT:PATH` for a directory, or `(cluster)` for the state and images. */
   readonly name: string;
   /** One of the services that use the volume. */
   readonly service: string;
-  /** A cron expression, or `off`. */
+  /** A cron expression, `off`, or `not in use` while only the upload of its last copy is left. */
   readonly schedule: string;
   /** The longest time for which a backup may pause containers. 0: no pause. */
   readonly pauseLimitMs: number;
@@ -60,7 +63,7 @@ export type BackupRow = UnusedBackup & Partial<BackupView>;
 
 /** The planned backups, and then those of unused data. */
 export function backupRows({ backups, unused = [] }: BucketView): readonly BackupRow[] {
-  return [...backups, ...unused.map(backup => ({ ...backup, schedule: "not in use" }))];
+  return [...backups, ...unused.map(backup => ({ ...backup, schedule: NOT_IN_USE }))];
 }
 
 export interface BucketView {

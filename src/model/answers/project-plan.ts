@@ -48,6 +48,8 @@ export interface DownOutcome extends ProjectPlan {
   readonly removed: readonly string[];
   /** The time of the data in the backup that was made first. */
   readonly backedUpAtMs?: number;
+  /** Only the hosts have that backup so far. */
+  readonly isUploading?: boolean;
   /** What could not be removed, and why. */
   readonly failures: readonly string[];
 }

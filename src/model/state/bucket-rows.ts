@@ -153,6 +153,8 @@ export interface Backup extends RowMeta {
 export interface UnsentCopy {
   readonly nodeId: string;
   readonly atMs: number;
+  /** `compose down` has relied on this copy, so it must reach the bucket although no release names it. */
+  readonly isBeforeDown?: true;
 }
 
 /** The copy of a volume that a backup makes on its node, before it uploads that to the bucket. */

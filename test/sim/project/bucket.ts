@@ -14,6 +14,8 @@ interface Snapshot extends Tagged {
 export class SimBucket {
   readonly files = new Set<string>();
   refuses: RequestKind | null = null;
+  /** The uploads of volumes do not end meanwhile. */
+  isStalled = false;
   readonly #snapshots = new Map<string, Snapshot>();
   #saved = 0;
 

@@ -44,6 +44,7 @@ t.test("--all runs everything but the virtual machines, and --only whole levels"
     [
       "containers",
       "interruptions",
+      "last-backup",
       "leak-mutant",
       "more-seeds",
       "mutants",

@@ -1,8 +1,13 @@
-import { MS_PER_DAY, MS_PER_MINUTE } from "../../../base/units.ts";
-import type { BackupView, BucketView } from "../../../model/answers/bucket-views.ts";
+import { MS_PER_DAY, MS_PER_HOUR, MS_PER_MINUTE } from "../../../base/units.ts";
+import {
+  type BackupView,
+  type BucketView,
+  NOT_IN_USE,
+} from "../../../model/answers/bucket-views.ts";
 import { OFF } from "../../../model/service/options/backup.ts";
 import type { ReadDueTimes } from "../../../model/service/schedule.ts";
 import {
+  type Backup,
   type BackupFields,
   type Bucket,
   CLUSTER_BACKUP,
@@ -11,8 +16,11 @@ import type { StateView } from "../../../model/state/view.ts";
 import { composeCommand } from "../../../model/text/compose-commands.ts";
 import { backupOf, bucketOf } from "../../../model/volumes/backups.ts";
 import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
+import { homesOf } from "../../../model/volumes/homes.ts";
+import { hostOf } from "../../../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { hasNoData, sourceNames } from "./coverage.ts";
+import { neededCopy } from "./needed-copies.ts";
 import { backupPolicyOf, CHECK_EVERY_MS, DEFAULT_POLICY, safestSchedule } from "./policy.ts";
 import { CLOCK_TOLERANCE_MS } from "./snapshots.ts";
 import { nodesOfSource, usersOfSource } from "./sources.ts";
@@ -65,9 +73,48 @@ export function plannedBackups(
 ): readonly BackupView[] {
   const bucket = bucketOf(view);
   if (bucket === undefined) return [];
-  return [CLUSTER_BACKUP, ...sourceNames(view)].map(name =>
+  const ofSources = [CLUSTER_BACKUP, ...sourceNames(view)].map(name =>
     backupView(view, bucket, name, { nowMs, read }),
   );
+  // The next backup uploads a held copy first. If none follows, the upload is work of its own.
+  const isScheduled = (id: string): boolean =>
+    ofSources.some(({ name, schedule }) => name === id && schedule !== OFF);
+  const uploads = [...view.table("backups").all()]
+    .filter(row => neededCopy(view, row) !== null && !isScheduled(row.id))
+    .map(row => uploadView(view, bucket, row, nowMs));
+  return [...ofSources.filter(({ name }) => uploads.every(one => one.name !== name)), ...uploads];
+}
+
+/** Data that gets no further backups, and whose last copy the bucket does not have yet. */
+function uploadView(view: StateView, bucket: Bucket, row: Backup, nowMs: number): BackupView {
+  const { id: name, last, failure, unsent } = row;
+  const retryMs =
+    failure === null || failure.atMs > nowMs + CLOCK_TOLERANCE_MS
+      ? nowMs
+      : failure.atMs + Math.min(backoffMs(failure), MS_PER_HOUR);
+  const host = hostOf(view, unsent?.nodeId ?? "");
+  return {
+    name,
+    service: homesOf(view, name)[0]?.serviceName ?? "",
+    schedule: NOT_IN_USE,
+    pauseLimitMs: 0,
+    last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
+    failure: failure && { atMs: failure.atMs, message: failure.message },
+    dueMs: bucket.isPaused ? null : retryMs,
+    lateAtMs: null,
+    isBusy: !bucket.isPaused && (row.isRequested || failure === null),
+    isChecking: false,
+    check: row.check,
+    checkDueMs: null,
+    isLost: false,
+    problem: failure
+      ? `its last copy has not reached the bucket from ${host}: ${failure.message}`
+      : "",
+  };
+}
+
+function backoffMs({ count }: NonNullable<BackupFields["failure"]>): number {
+  return RETRY_MS * 2 ** (count - 1);
 }
 
 function backupView(
@@ -131,7 +178,7 @@ function dueOf(
   changedMs: number | null,
 ): number | null {
   if (failure !== null) {
-    const retryMs = zeroIfFuture(failure.atMs) + RETRY_MS * 2 ** (failure.count - 1);
+    const retryMs = zeroIfFuture(failure.atMs) + backoffMs(failure);
     return Math.min(retryMs, nextDue(zeroIfFuture(failure.atMs)) ?? retryMs);
   }
   if (last === null) return zeroIfFuture(generation);

@@ -8,9 +8,10 @@ import { backupSource } from "./schedule.ts";
 
 /** Which *shadow copies*, the local copies of volumes that backups read, the nodes must keep. */
 
-/** The copy that a node holds because the bucket lacks it, if a release still needs that copy. */
+/** The copy that a node holds because the bucket lacks it, if a release or a `down` needs that copy. */
 export function neededCopy(view: StateView, { id, unsent }: Backup): UnsentCopy | null {
-  return unsent && pinnedBackups(view, id).includes(unsent.atMs) ? unsent : null;
+  if (!unsent) return null;
+  return unsent.isBeforeDown || pinnedBackups(view, id).includes(unsent.atMs) ? unsent : null;
 }
 
 /** By node id: the volumes whose shadow copies the node must keep, for the next backup or a release. */
@@ -26,7 +27,7 @@ export function neededShadowCopies(
   for (const { name, schedule } of backups) {
     if (schedule !== OFF) shadowCopies.get(backupSource(view, name).nodeId)?.push(name);
   }
-  // Also keep copies that a release needs, even if the release has taken the volume out of use.
+  // Also keep copies that the bucket still needs, even if the volume is out of use or was removed.
   for (const row of view.table("backups").unordered()) {
     const names = shadowCopies.get(neededCopy(view, row)?.nodeId ?? "");
     if (names !== undefined && !names.includes(row.id)) names.push(row.id);

@@ -1,5 +1,9 @@
 import { MS_PER_MINUTE } from "../../../base/units.ts";
-import type { BackupView, UnsavedData } from "../../../model/answers/bucket-views.ts";
+import {
+  type BackupView,
+  NOT_IN_USE,
+  type UnsavedData,
+} from "../../../model/answers/bucket-views.ts";
 import { OFF } from "../../../model/service/options/backup.ts";
 import type { ReadDueTimes } from "../../../model/service/schedule.ts";
 import { currentNumber, savedData } from "../../../model/state/releases.ts";
@@ -89,13 +93,17 @@ interface DueContext {
   readonly isInProgress: (name: string) => boolean;
 }
 
+export function hasSchedule({ schedule }: BackupView): boolean {
+  return schedule !== OFF && schedule !== NOT_IN_USE;
+}
+
 /** The volumes that are backed up together, by the name of their project. */
 export function jointVolumes(
   view: StateView,
   backups: readonly BackupView[],
 ): ReadonlyMap<string, readonly BackupView[]> {
   const byStack = Map.groupBy(
-    backups.filter(({ name, schedule }) => schedule !== OFF && !isLeftOut(view, name)),
+    backups.filter(backup => hasSchedule(backup) && !isLeftOut(view, backup.name)),
     ({ name }) => projectOf(view, name),
   );
   const projects = new Map<string, readonly BackupView[]>();

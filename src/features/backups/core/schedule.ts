@@ -1,5 +1,5 @@
 import { MS_PER_MINUTE } from "../../../base/units.ts";
-import type { BackupView } from "../../../model/answers/bucket-views.ts";
+import { type BackupView, NOT_IN_USE } from "../../../model/answers/bucket-views.ts";
 import { BACKED_UP_AT_ONCE } from "../../../model/node/backup-work.ts";
 import { type Backup, CLUSTER_BACKUP } from "../../../model/state/bucket-rows.ts";
 import { hostnameOf } from "../../../model/state/rows.ts";
@@ -17,8 +17,11 @@ import { nodesOfSource } from "./sources.ts";
 /** Decides which backups and checks the leader starts next, and on which nodes. */
 
 export interface WorkItem {
-  /** `sample` is the weekly check, and `check` one that a user has requested. */
-  readonly kind: "backup" | "check" | "sample";
+  /**
+   * `sample` is the weekly check, and `check` one that a user has requested. An `upload` sends the copy
+   * that a node holds, and makes no new one.
+   */
+  readonly kind: "backup" | "upload" | "check" | "sample";
   /** Volumes that are copied at one moment, or `CLUSTER_BACKUP`. */
   readonly names: readonly string[];
   /** The node of the volumes. Empty if they have none. */
@@ -106,10 +109,15 @@ export function dueWorkItems(
   const itemFor = (first: BackupView): WorkItem => {
     const ofGroup = known.get(first.name);
     if (ofGroup !== undefined) return ofGroup;
+    if (first.schedule === NOT_IN_USE) {
+      const nodeId = backupOf(view, first.name)?.unsent?.nodeId ?? "";
+      return { kind: "upload", names: [first.name], nodeId, blocker: null };
+    }
     const place = backupSource(view, first.name);
     const isAlike = (name: string): boolean => {
       const other = byName.get(name);
-      if (other === undefined || runOf(name) !== runOf(first.name)) return false;
+      if (other === undefined || other.schedule === NOT_IN_USE) return false;
+      if (runOf(name) !== runOf(first.name)) return false;
       // Volumes that share a job of an earlier leader stay together, whatever their labels say now.
       const sharesJob = runOf(name) !== undefined;
       const hasSameLabels =
@@ -137,8 +145,8 @@ export function dueWorkItems(
   // When the backup should start, which is also its rank. The values -1 and 0 are always due: a job that an
   // earlier leader has begun comes first, and then a requested backup (`isBusy`). The rest follow by due
   // time.
-  const startOf = ({ name, isBusy, dueMs }: BackupView): number => {
-    if (backupOf(view, name)?.run) return -1;
+  const startOf = ({ name, isBusy, dueMs, schedule }: BackupView): number => {
+    if (backupOf(view, name)?.run && schedule !== NOT_IN_USE) return -1;
     return isBusy ? 0 : (dueMs ?? Number.POSITIVE_INFINITY);
   };
   const due = free

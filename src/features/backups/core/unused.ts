@@ -14,12 +14,15 @@ export function unusedBackups(view: StateView): readonly UnusedBackup[] {
         .map(name => [name, spec.Name] as const),
     ),
   );
-  return [...view.table("backups").all()].flatMap(({ id: name, last }) => {
+  return [...view.table("backups").all()].flatMap(({ id: name, last, unsent }) => {
     const homes = homesOf(view, name);
     const service = homes[0]?.serviceName ?? lastWriters.get(name);
-    if (last === null || service === undefined || homes.some(home => isInUse(view, home)))
+    if (!(last ?? unsent) || service === undefined || homes.some(home => isInUse(view, home)))
       return [];
-    const { atMs, bytes, pauseMs } = last;
-    return { name, service, last: { atMs, bytes, pauseMs } };
+    return {
+      name,
+      service,
+      last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
+    };
   });
 }

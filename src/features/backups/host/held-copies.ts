@@ -13,9 +13,9 @@ import {
 import { removeShadowCopy, shadowCopyName } from "./shadow-copies.ts";
 
 /**
- * The copy of a volume from just before a release cannot be made again, so its node *holds* (keeps) it
- * until the bucket has it. A *note*, a JSON file next to the copy, proves that the copy is complete, even
- * after a restart.
+ * The copy of a volume from just before a release or a `down` cannot be made again, so its node *holds*
+ * (keeps) it until the bucket has it. A *note*, a JSON file next to the copy, proves that the copy is
+ * complete, even after a restart.
  */
 
 export interface NotedCopy extends CopyNote {
@@ -102,9 +102,13 @@ export class HeldCopies {
 }
 
 async function copiesIn({ folders, remove }: VolumeSnapshot): Promise<readonly HeldCopy[]> {
+  // A snapshot of the pool has several volumes, which may be uploaded one by one.
+  const removeLast = async (): Promise<void> => {
+    if (!(await Promise.all(folders.map(readCopyNote))).some(Boolean)) await remove();
+  };
   const copies = folders.map(async dir => {
     const note = await readCopyNote(dir);
-    return note === null ? [] : [{ ...note, dir, remove }];
+    return note === null ? [] : [{ ...note, dir, remove: removeLast }];
   });
   return (await Promise.all(copies)).flat();
 }

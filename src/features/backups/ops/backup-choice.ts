@@ -1,12 +1,15 @@
 import { errorMessage } from "../../../base/errors.ts";
+import { MS_PER_MINUTE, MS_PER_S } from "../../../base/units.ts";
 import type { OperationContext } from "../../../control/context.ts";
 import { refuse, rpcError } from "../../../control/core/errors.ts";
 import type { ListedBackup } from "../../../model/answers/bucket-views.ts";
 import type { Snapshot } from "../../../model/node/backup-work.ts";
+import type { Backup } from "../../../model/state/bucket-rows.ts";
 import { backupOf } from "../../../model/volumes/backups.ts";
 import { storedName } from "../../../model/volumes/directories.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { namesInCluster } from "../../../model/volumes/listing.ts";
+import { hostOf } from "../../../model/volumes/standbys.ts";
 import { isGone, nodeOf } from "../../../orchestrator/core/nodes.ts";
 import { readDueTimes } from "../../../orchestrator/due-times.ts";
 import { checkName } from "../../volumes/ops/volume-data.ts";
@@ -15,6 +18,7 @@ import {
   commonMoments,
   copiedTogether,
   type History,
+  isNamedBy,
   ofLastProject,
   preferred,
   warningsAbout,
@@ -24,6 +28,42 @@ import { backupPolicyOf, safestSchedule } from "../core/policy.ts";
 import { theBucket } from "./bucket.ts";
 
 /** Reads the bucket, and chooses the backups for a restore or an export. */
+
+const UPLOAD_WAIT_MS = 30 * MS_PER_S;
+/** The copies of one backup of a project are at most this far apart. */
+const PARTS_APART_MS = MS_PER_MINUTE;
+
+/**
+ * Waits for the copies until `atMs` that are being uploaded, because `up` and `down` do not. If one is
+ * still missing, an earlier backup will be chosen: this warns of that, or throws if `atMs` names the copy.
+ */
+export async function awaitUploads(
+  ctx: OperationContext,
+  names: readonly string[],
+  atMs: number | null,
+): Promise<void> {
+  const { view } = ctx;
+  const untilMs = (atMs ?? Number.POSITIVE_INFINITY) + PARTS_APART_MS;
+  const held = names.flatMap(name => {
+    const { unsent } = backupOf(view, name) ?? {};
+    return unsent && unsent.atMs <= untilMs ? { name, ...unsent } : [];
+  });
+  const rowIfUnsent = (copy: (typeof held)[number]): Backup | undefined => {
+    const row = backupOf(view, copy.name);
+    return row?.unsent?.atMs === copy.atMs ? row : undefined;
+  };
+  const isUploading = (): boolean =>
+    !theBucket(view).isPaused &&
+    held.some(copy => rowIfUnsent(copy)?.failure === null && !isGone(nodeOf(view, copy.nodeId)));
+  if (held.length > 0 && isUploading())
+    await ctx.waitFor(["backups", "nodes"], () => !isUploading(), UPLOAD_WAIT_MS);
+  for (const copy of held.filter(rowIfUnsent)) {
+    const host = hostOf(view, copy.nodeId);
+    const text = `the last backup of ${copy.name} has not reached the bucket from ${host}`;
+    if (isNamedBy(atMs, copy.atMs)) refuse(`${text}: see swarmd bucket status, and try again`);
+    ctx.warn(`${text}, so it is not taken`);
+  }
+}
 
 /**
  * A volume's complete backups, the newest first. If an earlier volume of that name was removed before the
@@ -151,6 +191,7 @@ export async function chooseBackups(
   optional: readonly string[],
   atMs: number | null,
 ): Promise<BackupChoice> {
+  await awaitUploads(ctx, [...names, ...optional], atMs);
   const all = await Promise.all([...names, ...optional].map(name => historyOf(ctx, name, atMs)));
   for (const history of all.filter(({ candidates }) => candidates.length === 0)) {
     if (names.includes(history.name)) throw rpcError("not_found", whyNoBackup(ctx, history));

@@ -13,7 +13,7 @@ import { clusterOf, nodeHostname } from "../../../control/core/lookup.ts";
 import { operation } from "../../../control/operation.ts";
 import type { None } from "../../../control/views.ts";
 import { isLimited } from "../../../model/access/projects.ts";
-import type { BackupView, BucketView } from "../../../model/answers/bucket-views.ts";
+import type { BucketView } from "../../../model/answers/bucket-views.ts";
 import { askAll } from "../../../model/node/ask.ts";
 import { BACKUP_LABEL, OFF } from "../../../model/service/options/backup.ts";
 import { DATA_LABEL } from "../../../model/service/options/data.ts";
@@ -34,6 +34,7 @@ import { readyNodes } from "../../volumes/ops/volume-reports.ts";
 import { checkAccess } from "../core/address.ts";
 import { bucketView, newBackup } from "../core/bucket-view.ts";
 import { unsavedData } from "../core/coverage.ts";
+import { hasSchedule } from "../core/projects.ts";
 import { writerOf } from "../core/receipts.ts";
 import { projectsWithBackups, requestStarts, startCheckViews } from "../core/start-checks.ts";
 import { unusedBackups } from "../core/unused.ts";
@@ -265,14 +266,15 @@ async function requestBackup(
   if (names.length === 0)
     refuse(`the labels ${BACKUP_LABEL} of its service exclude volume ${name}`);
   await submitInParts(ctx, patchBackups(ctx, names, { isRequested: true }));
-  return names;
+  // A removed volume leaves the status with its last upload, so no client could see that succeed.
+  const staying = [...listed.filter(hasSchedule), ...unusedBackups(ctx.view)];
+  return names.filter(one => staying.some(backup => backup.name === one));
 }
 
 async function requestCheck(ctx: OperationContext): Promise<readonly string[]> {
   theBucket(ctx.view); // Throws if no bucket is set.
-  const isScheduled = ({ schedule }: BackupView): boolean => schedule !== OFF;
   const names = status(ctx)
-    .backups.filter(isScheduled)
+    .backups.filter(hasSchedule)
     .map(({ name }) => name);
   await submitInParts(ctx, patchBackups(ctx, names, { isCheckRequested: true }));
   return names;

@@ -244,12 +244,14 @@ export function backupPlan(view: StateView, stack: string, steps: readonly Step[
   return { needsBackup, wantsBackup, canPrepareBackup, notes: [] };
 }
 
-/** The time of the volumes' last joint backup. Null unless it has succeeded for all that have backups. */
+/** The time of the volumes' last joint backup. Null unless all that have backups are in it. */
 function lastCommonBackup(view: StateView, names: readonly string[]): number | null {
   const rows = names
     .flatMap(name => backupOf(view, name) ?? [])
-    .filter(({ last }) => last !== null);
-  const copies = rows.flatMap(({ copy, run, failure }) => (copy && !run && !failure ? copy : []));
+    .filter(({ last, unsent }) => last ?? unsent);
+  const copies = rows.flatMap(({ copy, run, failure, unsent }) =>
+    copy && (unsent?.isBeforeDown || (!run && !failure)) ? copy : [],
+  );
   const isOneMoment =
     copies.length === rows.length && new Set(copies.map(copy => copy.moment)).size === 1;
   return isOneMoment ? Math.min(...copies.map(({ atMs }) => atMs)) : null;

@@ -26,7 +26,7 @@ import { isBackedUp } from "../../backups/core/policy.ts";
 import { projectBackups, recordOf } from "../../backups/core/project-backups.ts";
 import { dataHistory, ownServices } from "../../backups/core/project-record.ts";
 import { restorableOf } from "../../backups/core/projects.ts";
-import { backupsOf, isWhole } from "../../backups/ops/backup-choice.ts";
+import { awaitUploads, backupsOf, isWhole } from "../../backups/ops/backup-choice.ts";
 import { theBucket } from "../../backups/ops/bucket.ts";
 import {
   changedRelease,
@@ -103,7 +103,9 @@ export async function chooseByTime(
   atMs: number | null,
   only?: readonly string[],
 ): Promise<Choice> {
-  const histories = await historiesOf(ctx, only ?? requireProjectVolumes(ctx.view, stack));
+  const names = only ?? requireProjectVolumes(ctx.view, stack);
+  await awaitUploads(ctx, names, atMs);
+  const histories = await historiesOf(ctx, names);
   const backups = projectBackups(histories);
   const backup = backupAt(backups, atMs);
   if (backup === undefined) throw noBackup(stack, atMs);

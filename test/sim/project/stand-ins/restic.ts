@@ -74,7 +74,8 @@ export class Restic {
 
   async backUp(content: Content, _: number, tags: readonly string[]): Promise<void> {
     await this.reach();
-    await this.#request("PUT", TRANSFER_MS);
+    do await this.#request("PUT", TRANSFER_MS);
+    while (this.#bucket.isStalled && "cwd" in content);
     const dir = "cwd" in content ? join(content.cwd, content.folder) : null;
     this.#bucket.save(this.#path, tags, dir === null ? [] : machineOf(dir).volumes.recordsIn(dir));
   }

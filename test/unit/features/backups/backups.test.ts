@@ -151,6 +151,19 @@ t.test(
   },
 );
 
+t.test("no backup expires by the default retention after its service is gone", async t => {
+  const { sim, lead, pass, node, bucket } = world(t, {}, { "swarmd.backup.keep": "52w" });
+  lead();
+  await pass(1);
+  node.isSlow = true;
+  sim.clock.advance(MS_PER_DAY);
+  await pass(1);
+  sim.remove("db").rest();
+  node.isSlow = false;
+  await pass(1);
+  t.hasStrict(bucket, { complete: 2, expire: 0 });
+});
+
 t.test("a volume that many replicas share is in one backup, like each of their own", async t => {
   const { sim, view } = world(t, { volumes: ["data", "own-{{.Task.Slot}}"], replicas: 105 });
   const items = dueWorkItems(sim.store.view, view().backups, sim.clock.nowMs());

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { MS_PER_MINUTE } from "../../../src/base/units.ts";
+import type { Shop } from "./shop.ts";
+
+/** What may happen between the end of `compose down` and the end of its upload. */
+
+export const STORIES: Readonly<Record<string, (shop: Shop) => Promise<void>>> = {
+  "the upload ends after the command": shop => shop.expectUpload(),
+
+  "a failed upload is a problem, and is repeated": async shop => {
+    await shop.failUploads();
+    await shop.scene.sleep(5 * MS_PER_MINUTE);
+    assert.equal((await shop.run("bucket backup")).code, 1);
+    shop.scene.bucket.refuses = null;
+    assert.match(await shop.must("bucket backup"), /shop_data: backed up/);
+    await shop.expectUpload();
+  },
+
+  "the leader restarts": async shop => {
+    const { leader } = shop.scene.cluster;
+    leader?.crash("kill");
+    await shop.scene.sleep(20_000);
+    leader?.start();
+    await shop.expectUpload();
+  },
+
+  "the host loses its power": async shop => {
+    shop.home.isClaimed = true;
+    shop.home.powerOff();
+    await shop.scene.eventually(async () =>
+      assert.match((await shop.problems()).join(), /shop_data .*not reached the bucket from m2/),
+    );
+    shop.home.powerOn();
+    await shop.expectUpload();
+  },
+
+  "the project is up again after a failed upload": async shop => {
+    await shop.failUploads();
+    const [restore] = /compose .*restore --at \S+/.exec(await shop.must("compose up")) ?? [];
+    shop.write(3);
+    const { output } = await shop.run(`compose restore --yes --at ${restore?.split(" ").at(-1)}`);
+    assert.match(output, /has not reached the bucket from m2: see/);
+    await shop.expectBackups("1", "1,2", "1,2,3");
+  },
+
+  "a restore waits for the upload": async shop => {
+    await shop.must("compose up");
+    shop.write(3);
+    shop.scene.cluster.world.after(5_000, () => {
+      shop.scene.bucket.isStalled = false;
+    });
+    await shop.must("compose restore --yes");
+    assert.deepEqual(shop.read(), ["1,2", "1,2"]);
+  },
+
+  "down -v leaves the only copy, and the next up starts empty": async shop => {
+    await shop.failUploads();
+    await shop.must("compose down -v");
+    assert.deepEqual(shop.read(), [undefined, undefined]);
+    await shop.failUploads();
+    await shop.expectUpload();
+    await shop.must("compose up");
+    assert.deepEqual(shop.read(), ["", ""]);
+  },
+
+  "a copy that somebody has removed is a problem": async shop => {
+    await shop.failUploads();
+    for (const name of shop.shadowCopies) shop.home.volumes.byName.delete(name);
+    shop.scene.bucket.refuses = null;
+    await shop.scene.eventually(async () =>
+      assert.match((await shop.problems()).join(), /shop_data .*the copy is gone/),
+    );
+    await shop.must("compose up");
+    await shop.expectBackups("1", "1,2");
+  },
+};
