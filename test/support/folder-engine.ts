@@ -14,6 +14,8 @@ export class FolderEngine {
   readonly paused = new Set<string>();
   /** Called before each question about containers or events. It may throw. */
   onCall: (call: string) => void = () => undefined;
+  /** Called before a volume is created or removed. It may throw. */
+  onVolume: (call: "create" | "remove", name: string) => unknown = () => undefined;
   /** No container is resumed before this has ended. */
   lock: Promise<unknown> = Promise.resolve();
   /** Its clock is behind the daemon's, so the end of a list of past events does not come. */
@@ -87,11 +89,14 @@ export class FolderEngine {
     const docker = {
       info: async () => ({ DockerRootDir: this.#root }),
       listVolumes: async () => ({ Volumes: [...this.volumes.values()] }),
-      createVolume: async ({ Name, Labels }: { Name: string; Labels: Record<string, string> }) =>
-        this.folder(Name, Labels),
+      createVolume: async ({ Name, Labels }: { Name: string; Labels: Record<string, string> }) => {
+        await this.onVolume("create", Name);
+        return this.folder(Name, Labels);
+      },
       getVolume: (name: string) => ({
         inspect: () => inspect(name),
         remove: async () => {
+          await this.onVolume("remove", name);
           rmSync(dirname((await inspect(name)).Mountpoint), { recursive: true });
           this.volumes.delete(name);
         },

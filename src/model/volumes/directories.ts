@@ -17,8 +17,10 @@ import type { StateView } from "../state/view.ts";
 
 /** Begins the names of the volumes and repositories with the content of a directory. */
 const STORED_PREFIX = "swarmd-dir-";
+/** Begins the names of the volumes in which the files of a removed volume are deleted. */
+export const TRASH_PREFIX = "swarmd-trash-";
 /** The volumes that swarmd makes for itself, which may have the content of a directory. */
-export const COPY_PREFIXES = [STORED_PREFIX, "swarmd-still-", "swarmd-stage-"];
+export const COPY_PREFIXES = [STORED_PREFIX, "swarmd-still-", "swarmd-stage-", TRASH_PREFIX];
 const READABLE_CHARS = 80;
 
 export function directoryName(stack: string, path: string): string {

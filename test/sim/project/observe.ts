@@ -91,7 +91,7 @@ export function checkAtRest({ view, cluster }: Scene): void {
 export function leftoversOf({ machines }: Scene): readonly string[] {
   return machines.flatMap(({ name, volumes, engine }) =>
     [
-      ...[...volumes.byName.keys()].filter(one => one.startsWith("swarmd-stage-")),
+      ...[...volumes.byName.keys()].filter(one => /^swarmd-(stage|trash)-/.test(one)),
       ...[...engine.running.values()]
         .filter(one => one.waiting)
         .map(one => `paused ${one.program}`),

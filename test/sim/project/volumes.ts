@@ -10,7 +10,11 @@ export interface Folder {
 }
 
 interface Volume extends EngineVolume {
+  /** Of the directory that has the folder. */
+  readonly ino: number;
   folder: Folder;
+  /** The folder was moved away. */
+  isBare?: boolean;
   /** The files beside the folder. */
   readonly notes: Map<string, string>;
 }
@@ -49,7 +53,8 @@ export class Volumes {
       const Mountpoint = `${this.root}/volumes/${Name}/_data`;
       this.needRoom(Mountpoint);
       const folder = { ino: ++this.#inodes, mtimeMs: 0, records: [], onDisk: null };
-      return { Name, Labels, Driver: "local", Mountpoint, folder, notes: new Map() };
+      const { ino } = folder;
+      return { Name, Labels, Driver: "local", Mountpoint, ino, folder, notes: new Map() };
     });
   }
 

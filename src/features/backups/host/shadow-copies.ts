@@ -7,7 +7,6 @@ import {
   isDiskFull,
   isSwarmError,
   orMissing,
-  orNull,
   SwarmError,
 } from "../../../base/errors.ts";
 import type { EngineVolume } from "../../../engine/volumes.ts";
@@ -21,7 +20,7 @@ import { type Engine, folderOf, isEmptyFolder } from "../../volumes/host/folders
 import { bytesOf, needRoom } from "../../volumes/host/measure.ts";
 import { outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
 import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
-import { REMOVAL_TIMEOUT_MS } from "../../volumes/host/stages.ts";
+import { removeVolume } from "../../volumes/host/trash.ts";
 import type { JointPart } from "./joint-part.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
 
@@ -87,8 +86,7 @@ async function openShadowCopy(engine: Engine, name: string, signal: AbortSignal)
 
 export async function removeShadowCopy(engine: Engine, name: string): Promise<void> {
   // Use a separate signal, because the copy of a canceled job must be removed too.
-  const docker = engine.docker(new AbortController().signal, REMOVAL_TIMEOUT_MS);
-  await orNull(docker.getVolume(shadowCopyName(name)).remove());
+  await removeVolume(engine, shadowCopyName(name), new AbortController().signal);
 }
 
 export class ShadowCopies {
@@ -289,11 +287,11 @@ export async function keepShadowCopies(
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  const docker = engine.docker(signal, REMOVAL_TIMEOUT_MS);
+  const docker = engine.docker(signal);
   const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } =
     await docker.listVolumes({ filters: { label: [SHADOW_COPY_LABEL] } });
   for (const { Name, Labels } of (Volumes ?? []).filter(isShadowCopy)) {
     if (!names.includes(Labels?.[SHADOW_COPY_LABEL] ?? ""))
-      await orNull(docker.getVolume(Name).remove());
+      await removeVolume(engine, Name, signal);
   }
 }

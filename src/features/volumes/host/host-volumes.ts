@@ -1,6 +1,7 @@
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type Clock, sleep } from "../../../base/clock.ts";
+import { waitAtMost } from "../../../base/deadline.ts";
 import { errnoOf, errorMessage, SwarmError } from "../../../base/errors.ts";
 import { withLinked } from "../../../base/linked-controller.ts";
 import type { Logger } from "../../../base/logger.ts";
@@ -41,11 +42,12 @@ import { checkUnused, type Engine, folderOf } from "./folders.ts";
 import { type JobOrder, Jobs } from "./jobs.ts";
 import { writeMarks } from "./marks.ts";
 import { VolumeMeter } from "./measure.ts";
-import { removeVolume } from "./removal.ts";
+import { detachWhenFree } from "./removal.ts";
 import { receiveFolder, sendFolder, type Transfer } from "./rsync.ts";
 import { Stages } from "./stages.ts";
 import { DiskStamp } from "./stamp.ts";
 import { exportFolder, importFolder } from "./tar.ts";
+import { type DeleteFiles, sweepTrash } from "./trash.ts";
 import { type UserWatch, watchUsers } from "./volume-users.ts";
 
 /**
@@ -57,6 +59,8 @@ import { type UserWatch, watchUsers } from "./volume-users.ts";
 
 /** The interval at which old jobs are forgotten. */
 const TIDY_MS = 600_000;
+/** A removal is answered after this time even if files are left, so that its request does not time out. */
+const REMOVAL_ANSWER_MS = 10_000;
 /** A pseudo stage id that makes the jobs which use shadow copies run one after another. */
 const SHADOW_COPIES = "shadow-copies";
 
@@ -167,7 +171,9 @@ export class HostVolumes {
     try {
       let isSwept = false;
       for (;;) {
+        const trash = this.#deleteFiles(inner => sweepTrash(this.#deps.engine, inner), signal);
         if (!isSwept) isSwept = await this.#sweep((_, isScratch) => isScratch, signal);
+        await trash;
         await sleep(this.#deps.clock, TIDY_MS, signal);
         this.#jobs.forgetOld();
       }
@@ -402,9 +408,23 @@ export class HostVolumes {
     }
   }
 
-  #remove(name: string, signal: AbortSignal): Promise<object> {
-    const remove = (): Promise<object> => removeVolume({ name }, this.#deps, signal);
-    return this.#deps.volumeHold.without(name, remove, signal);
+  async #remove(name: string, signal: AbortSignal): Promise<object> {
+    const { clock, volumeHold } = this.#deps;
+    const untilMs = clock.monoMs() + REMOVAL_ANSWER_MS;
+    const detach = (): Promise<DeleteFiles> => detachWhenFree(name, this.#deps, signal);
+    const rest = await volumeHold.without(name, detach, signal);
+    const deleted = this.#deleteFiles(rest, this.#stopped.signal);
+    await waitAtMost(clock, Math.max(0, untilMs - clock.monoMs()), deleted, signal);
+    return {};
+  }
+
+  /** Never rejects, because the next sweep of the trash tries again. */
+  async #deleteFiles(work: DeleteFiles, signal: AbortSignal): Promise<void> {
+    await work(signal).catch((error: unknown) => {
+      const fields = { error: errorMessage(error) };
+      if (!signal.aborted)
+        this.#deps.logger.info("the files of removed volumes are deleted later", fields);
+    });
   }
 
   async #restore(job: RestoreJob, signal: AbortSignal): Promise<void> {

@@ -1,31 +1,24 @@
 import { type Clock, sleep } from "../../../base/clock.ts";
-import { isSwarmError, orNull, SwarmError } from "../../../base/errors.ts";
-import { poolPlaceOf, removePooledData } from "../../../engine/pool-links.ts";
-import { inspectVolume } from "../../../engine/volumes.ts";
+import { isSwarmError, orNull } from "../../../base/errors.ts";
 import { CLUSTER_LABEL } from "../../../worker/core/container-config.ts";
 import type { Engine } from "./folders.ts";
+import { type DeleteFiles, detachVolume } from "./trash.ts";
 
 /** How long a removal waits while the volume is in use. The containers of ended tasks may still have it. */
 const IN_USE_TIMEOUT_MS = 10_000;
 const IN_USE_POLL_MS = 250;
 
-/**
- * Removes a volume from this node's Engine. Succeeds if it does not exist. Throws the Engine's error if
- * a container keeps it.
- */
-export async function removeVolume(
-  { name }: { readonly name: string },
+/** Like `detachVolume`, for a volume that tasks have used until a moment ago. */
+export async function detachWhenFree(
+  name: string,
   { engine, clock }: { readonly engine: Engine; readonly clock: Clock },
   signal: AbortSignal,
-): Promise<object> {
+): Promise<DeleteFiles> {
   const untilMs = clock.monoMs() + IN_USE_TIMEOUT_MS;
   for (;;) {
     try {
-      await removeFromPool(engine, name, signal);
-      await engine.docker(signal).getVolume(encodeURIComponent(name)).remove();
-      return {};
+      return await detachVolume(engine, name, signal);
     } catch (error) {
-      if (isSwarmError(error, "not_found")) return {};
       // The Engine reports a volume in use as a conflict, which arrives here as `already_exists`.
       const isInUse = isSwarmError(error, "already_exists");
       if (!isInUse || clock.monoMs() > untilMs) throw error;
@@ -33,17 +26,6 @@ export async function removeVolume(
       await sleep(clock, IN_USE_POLL_MS, signal);
     }
   }
-}
-
-/** Removes a volume's data from the pool, unless a container has the volume. The Engine cannot check this. */
-async function removeFromPool(engine: Engine, name: string, signal: AbortSignal): Promise<void> {
-  const volume = await inspectVolume(engine, name, signal);
-  const place = volume && (await poolPlaceOf(volume));
-  if (place === null) return;
-  const filters = { volume: [name] };
-  const [user] = await engine.docker(signal).listContainers({ all: true, filters });
-  if (user === undefined) return removePooledData(place);
-  throw new SwarmError("already_exists", `remove ${name}: volume is in use - [${user.Id}]`);
 }
 
 /** Removes the volume's ended containers. Their tasks stay, so a completed job does not run again. */

@@ -7,7 +7,6 @@ import {
   dataPathOf,
   type PoolPlace,
   poolPlaceOf,
-  removePooledData,
 } from "../../../engine/pool-links.ts";
 import { type EngineVolume, inspectVolume } from "../../../engine/volumes.ts";
 import type { Installation } from "../../../model/node/volume-work.ts";
@@ -22,6 +21,7 @@ import {
   plainVolume,
 } from "./folders.ts";
 import { outputOf } from "./programs.ts";
+import { removeVolume } from "./trash.ts";
 
 /** Marks a volume as a stage. The label's value is the id of the stage. */
 const STAGE_LABEL = "swarmd.stage";
@@ -229,7 +229,7 @@ export class Stages {
     isOver: (stageId: string, isScratch: boolean) => boolean,
     signal: AbortSignal,
   ): Promise<void> {
-    const docker = this.#engine.docker(signal, REMOVAL_TIMEOUT_MS);
+    const docker = this.#engine.docker(signal);
     const { Volumes }: { readonly Volumes: readonly EngineVolume[] | null } =
       await docker.listVolumes({ filters: { label: [STAGE_LABEL] } });
     for (const volume of Volumes ?? []) {
@@ -238,16 +238,10 @@ export class Stages {
       // Check the name too, because users can put any label on their own volumes.
       if (!Name.startsWith(prefixOf(id))) continue;
       const isScratch = (await readNote(volume)) === "";
-      if (!isOver(id, isScratch)) continue;
-      const place = await poolPlaceOf(volume);
-      if (place !== null) await removePooledData(place);
-      await orNull(docker.getVolume(Name).remove());
+      if (isOver(id, isScratch)) await removeVolume(this.#engine, Name, signal);
     }
   }
 }
-
-/** The removal of a stage takes long if it has millions of files. */
-export const REMOVAL_TIMEOUT_MS = 3_600_000;
 
 type Labels = Installation["labels"];
 

@@ -22,8 +22,19 @@ export async function rm(path: string): Promise<void> {
 }
 
 export async function stat(path: string) {
-  const { ino, mtimeMs } = machineOf(path).volumes.at(path).folder;
-  return { ino, mtimeMs, birthtimeMs: 0 };
+  const volume = machineOf(path).volumes.at(path);
+  const isRoot = basename(path) === volume.Name;
+  if (volume.isBare && !isRoot) throw fileError("ENOENT", path);
+  const { ino, mtimeMs } = volume.folder;
+  return { ino: isRoot ? volume.ino : ino, mtimeMs, birthtimeMs: 0 };
+}
+
+/** Moves the folder of a volume over the empty or missing one of another. */
+export async function rename(from: string, to: string): Promise<void> {
+  await stat(from);
+  await exchangeFolders(from, to);
+  const { volumes } = machineOf(from);
+  [volumes.at(from).isBare, volumes.at(to).isBare] = [true, false];
 }
 
 export const lstat = stat;

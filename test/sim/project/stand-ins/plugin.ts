@@ -13,7 +13,7 @@ interface StandIn {
 const STAND_INS: Readonly<Record<string, StandIn>> = {
   "node:fs/promises": {
     by: "files",
-    names: "lstat, opendir, readFile, readlink, rm, stat, statfs, writeFile",
+    names: "lstat, opendir, readFile, readlink, rename, rm, stat, statfs, writeFile",
     users: /^src\/(features\/(volumes|backups)\/host\/|engine\/pool-links)/,
   },
   "src/system/files/durable.ts": { by: "files", names: "flush, syncDir, writeFile as replaceFile" },

@@ -1,7 +1,7 @@
 import t from "tap";
 import { refusalError } from "../../../../src/engine/engine-error.ts";
 import type { Engine } from "../../../../src/features/volumes/host/folders.ts";
-import { removeVolume } from "../../../../src/features/volumes/host/removal.ts";
+import { detachWhenFree } from "../../../../src/features/volumes/host/removal.ts";
 import { realClock } from "../../../../src/system/real.ts";
 import { never } from "../../../support/control-calls.ts";
 
@@ -19,7 +19,7 @@ t.test("a volume goes with the container of a task that ended before its start",
     getContainer: (id: string) => ({ remove: async () => containers.delete(id) }),
   };
   const engine = { docker: () => docker } as unknown as Engine;
-  await removeVolume({ name: "data" }, { engine, clock: realClock }, never);
+  await detachWhenFree("data", { engine, clock: realClock }, never);
   t.equal(containers.size, 0);
 });
 
@@ -41,6 +41,6 @@ t.test("a volume is removed although the agent removes its container at the same
     }),
   };
   const engine = { docker: () => docker } as unknown as Engine;
-  await removeVolume({ name: "data" }, { engine, clock: realClock }, never);
+  await detachWhenFree("data", { engine, clock: realClock }, never);
   t.strictSame(answers, []);
 });
