@@ -1,6 +1,5 @@
 import { spawn } from "node:child_process";
-import { lstat, readdir } from "node:fs/promises";
-import { join } from "node:path";
+import { lstatSync, readdirSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { errorMessage } from "../../src/base/errors.ts";
 import { CliError } from "../errors.ts";
@@ -28,9 +27,14 @@ export async function* archiveOf(directory: string): AsyncGenerator<Buffer, void
   const fail = (reason: string): never => {
     throw importFailure(directory, reason);
   };
-  const stamp = (): Promise<number> =>
-    lastChangeMs(`${directory}/`).catch(error => fail(errorMessage(error)));
-  const before = await stamp();
+  const stamp = (): number => {
+    try {
+      return lastChangeMs(`${directory}/`);
+    } catch (error) {
+      return fail(errorMessage(error));
+    }
+  };
+  const before = stamp();
   // Otherwise the tar of macOS adds a file `._NAME` for each one.
   const env = { ...process.env, COPYFILE_DISABLE: "1", LC_MESSAGES: "C" };
   using tar = spawn("tar", ["-cf", "-", "."], {
@@ -46,23 +50,28 @@ export async function* archiveOf(directory: string): AsyncGenerator<Buffer, void
       resolve(code === 0 ? null : line || `tar exited with ${code ?? signal}`);
     });
   });
-  let held = Buffer.alloc(0);
-  for await (const bytes of tar.stdout) {
-    const all = Buffer.concat([held, bytes]);
-    held = all.subarray(-END_BYTES);
-    if (all.length > held.length) yield all.subarray(0, -END_BYTES);
+  const held: Buffer[] = [];
+  let heldBytes = 0;
+  for await (const chunk of tar.stdout as AsyncIterable<Buffer>) {
+    held.push(chunk);
+    heldBytes += chunk.length;
+    for (let [first] = held; first && heldBytes - first.length >= END_BYTES; [first] = held) {
+      held.shift();
+      heldBytes -= first.length;
+      yield first;
+    }
   }
   const reason = await failure;
   if (reason !== null) fail(reason);
-  if ((await stamp()) !== before) fail(CHANGED);
-  yield held;
+  if (stamp() !== before) fail(CHANGED);
+  yield* held;
 }
 
-/** When anything in the path was last written, created or removed. */
-async function lastChangeMs(path: string): Promise<number> {
-  const stats = await lstat(path);
-  const names = stats.isDirectory() ? await readdir(path) : [];
+/** When anything in the path was last written, created or removed. Asynchronous calls would be far slower. */
+function lastChangeMs(path: string): number {
+  const stats = lstatSync(path);
+  const names = stats.isDirectory() ? readdirSync(path) : [];
   let last = stats.ctimeMs;
-  for (const name of names) last = Math.max(last, await lastChangeMs(join(path, name)));
+  for (const name of names) last = Math.max(last, lastChangeMs(`${path}/${name}`));
   return last;
 }

@@ -71,6 +71,7 @@ export class Restic {
   readonly #cacheDir: string | null;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
+  #minor: number | undefined;
 
   constructor(repository: Repository, cacheDir: string | null, clock: Clock, signal: AbortSignal) {
     this.#repository = repository;
@@ -122,7 +123,8 @@ export class Restic {
 
   /** Whether `restore` gives sparse files their holes again. */
   async keepsHoles(): Promise<boolean> {
-    return (await checkRestic(this.#signal)) >= SPARSE_MINOR;
+    this.#minor ??= await checkRestic(this.#signal);
+    return this.#minor >= SPARSE_MINOR;
   }
 
   /** Makes a snapshot. Even if this rejects, a snapshot may exist, and it may lack files. */

@@ -12,7 +12,6 @@ import type {
   UpkeepJob,
 } from "../../../model/node/backup-work.ts";
 import type { Answerers } from "../../../model/node/questions.ts";
-import type { DiskAmount } from "../../../model/node/volume-work.ts";
 import { isDirectory } from "../../../model/volumes/directories.ts";
 import { CLUSTER_PATH } from "../../../recovery/repositories.ts";
 import { flush } from "../../../system/files/durable.ts";
@@ -20,11 +19,12 @@ import { copyManifest } from "../../project-files/host/manifest-place.ts";
 import type { DirectoryOptions } from "../../volumes/host/directory-restore.ts";
 import { type Engine, folderOf, isEmptyFolder } from "../../volumes/host/folders.ts";
 import type { BucketWorker } from "../../volumes/host/host-volumes.ts";
-import { bytesOf, countFiles, lengthOf, needRoom } from "../../volumes/host/measure.ts";
+import { needRoom } from "../../volumes/host/measure.ts";
 import { outputOf } from "../../volumes/host/programs.ts";
 import { copyFolder, hasRsync } from "../../volumes/host/rsync.ts";
 import type { VolumeSnapshot } from "../../volumes/host/snapshot.ts";
 import { Stages } from "../../volumes/host/stages.ts";
+import { type Survey, surveyFolder } from "../../volumes/host/survey.ts";
 import { tagsOf } from "../core/snapshots.ts";
 import { quickly } from "../quickly.ts";
 import { BackupRepository } from "../repository.ts";
@@ -192,8 +192,9 @@ export class BucketWork implements BucketWorker {
     copies: readonly NotedCopy[],
     signal: AbortSignal,
   ): Promise<BackupResult> {
-    const shadowCopies: (Measured & NotedCopy)[] = [];
-    for (const copy of copies) shadowCopies.push({ ...copy, ...(await measure(copy.dir, signal)) });
+    const shadowCopies: (Survey & NotedCopy)[] = [];
+    for (const copy of copies)
+      shadowCopies.push({ ...copy, ...(await surveyFolder(copy.dir, signal)) });
     const { pauseMs = 0, facts: { atMs = 0 } = {} } = copies[0] ?? {};
     for (const [i, { name, repository }] of volumes.entries()) {
       const copy = shadowCopies[i];
@@ -205,7 +206,7 @@ export class BucketWork implements BucketWorker {
       await this.#restic(repository, signal).backUp(content, atMs, tags);
       // Count the files again after the upload. A user may have removed the shadow copy meanwhile, and
       // restic ignores files that have vanished.
-      if ((await countFiles(dir, signal)) !== files) {
+      if ((await surveyFolder(dir, signal)).files !== files) {
         await this.#held.release(await this.#held.find([name], signal));
         const text = `the copy of volume ${name} has lost files during the upload`;
         throw new SwarmError("failed_precondition", text);
@@ -293,11 +294,11 @@ export class BucketWork implements BucketWorker {
 
   /** Copies a volume into a stage. It is not moved, so that a failure loses nothing. */
   async #copyVolume(name: string, from: string, to: string, signal: AbortSignal): Promise<void> {
-    const files = await countFiles(from, signal);
-    await needRoom(to, await bytesOf(from, signal), `a copy of volume ${name}`);
+    const { files, bytes } = await surveyFolder(from, signal);
+    await needRoom(to, bytes, `a copy of volume ${name}`);
     await copyFolder({ from, to, runDir: this.#options.runDir }, "none", signal);
     // Somebody may be removing the source with `docker volume rm`.
-    if ((await countFiles(to, signal)) !== files)
+    if ((await surveyFolder(to, signal)).files !== files)
       throw new SwarmError("failed_precondition", `volume ${name} has changed during its copy`);
     await copyManifest(from, to);
     await flush(to, signal);
@@ -343,20 +344,6 @@ export class BucketWork implements BucketWorker {
   ): Restic {
     return new Restic(repository, cacheDir, this.#deps.clock, signal);
   }
-}
-
-interface Measured extends DiskAmount {
-  readonly dir: string;
-  readonly length: number;
-}
-
-async function measure(dir: string, signal: AbortSignal): Promise<Measured> {
-  const [bytes, length, files] = await Promise.all([
-    bytesOf(dir, signal),
-    lengthOf(dir, signal),
-    countFiles(dir, signal),
-  ]);
-  return { dir, bytes, length, files };
 }
 
 /** The disk space that a backup takes when it is restored. */

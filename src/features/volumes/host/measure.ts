@@ -21,9 +21,9 @@ import { formatBytes } from "../../../model/service/resources.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import { CLUSTER_LABEL } from "../../../worker/core/container-config.ts";
 import { type Engine, isEmptyFolder, onlyFilesVanished, runningContainers } from "./folders.ts";
-import { lastWriteMs } from "./last-write.ts";
 import { failureOf, runProgram } from "./programs.ts";
 import { hasRsync } from "./rsync.ts";
+import { surveyFolder } from "./survey.ts";
 
 const AT_ONCE = 2;
 /** The disk space that a copy leaves free for the services. */
@@ -155,11 +155,7 @@ async function contentOf(
 }
 
 async function measureFolder(dir: string, signal: AbortSignal): Promise<VolumeSize> {
-  const [bytes, files, changedAtMs] = await Promise.all([
-    bytesOf(dir, signal),
-    countFiles(dir, signal),
-    lastWriteMs(dir, signal),
-  ]);
+  const { bytes, files, changedAtMs } = await surveyFolder(dir, signal);
   return { bytes, files, changedAtMs };
 }
 
@@ -174,27 +170,12 @@ export async function needRoom(dir: string, bytes: number, what: string): Promis
   );
 }
 
-/** The disk space of the folder. */
-export async function bytesOf(dir: string, signal: AbortSignal): Promise<number> {
-  return du("--block-size=1", dir, signal);
-}
-
-/** The sum of the lengths of the folder's files, including their holes. */
-export async function lengthOf(dir: string, signal: AbortSignal): Promise<number> {
-  return du("--bytes", dir, signal);
-}
-
-/** The number of files in the folder, including directories. */
-export async function countFiles(dir: string, signal: AbortSignal): Promise<number> {
-  return du("--inodes", dir, signal);
-}
-
 /**
- * Runs `du`. If files vanish meanwhile, it fails but still prints a usable sum. Any other error is thrown,
- * because the sum would be too low.
+ * The disk space of the folder. If files vanish meanwhile, `du` fails but still prints a usable sum. Any
+ * other error is thrown, because the sum would be too low.
  */
-async function du(unit: string, dir: string, signal: AbortSignal): Promise<number> {
-  const end = await runProgram(["du", "--summarize", unit, dir], { signal });
+export async function bytesOf(dir: string, signal: AbortSignal): Promise<number> {
+  const end = await runProgram(["du", "--summarize", "--block-size=1", dir], { signal });
   if (end.stdout === "" || (end.code !== 0 && !onlyFilesVanished(end))) throw failureOf("du", end);
   return Number.parseInt(end.stdout, 10);
 }

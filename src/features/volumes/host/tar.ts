@@ -46,7 +46,8 @@ export async function exportFolder(
   { dir, stream, signal }: Transfer,
   startedAtMs: number | null,
 ): Promise<void> {
-  await flush(dir, signal);
+  // Only after a flush does the next write to mapped memory give a file a new time.
+  if (startedAtMs !== null) await flush(dir, signal);
   const command = ["tar", ...CREATE, ...ATTRIBUTES, "--file=-", "--directory", dir, "."];
   // The manifest, the record of a project's files, may lie next to the directory. Put it into the archive.
   if (await hasHiddenManifest(dir)) {

@@ -29,7 +29,7 @@ const STAND_INS: Readonly<Record<string, StandIn>> = {
     users: /^(src\/features\/backups\/host\/pause|cli\/hosts\/reboot-host)/,
   },
   "src/features/volumes/host/programs.ts": { by: "programs", names: "outputOf, runProgram" },
-  "src/features/volumes/host/last-write.ts": { by: "programs", names: "lastWriteMs" },
+  "src/features/volumes/host/survey.ts": { by: "programs", names: "surveyFolder" },
   "src/features/volumes/host/rsync.ts": {
     by: "programs",
     names: "copyFolder, copyFolder as finishCopy, receiveFolder, sendFolder",

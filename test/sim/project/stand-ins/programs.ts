@@ -2,6 +2,7 @@ import { EventEmitter } from "node:events";
 import { SwarmError } from "../../../../src/base/errors.ts";
 import type * as programs from "../../../../src/features/volumes/host/programs.ts";
 import type * as rsync from "../../../../src/features/volumes/host/rsync.ts";
+import type { Survey } from "../../../../src/features/volumes/host/survey.ts";
 import { Tunnel } from "../tunnel.ts";
 import { flush } from "./files.ts";
 import { machineOf, present } from "./present.ts";
@@ -26,8 +27,12 @@ function run(command: readonly string[]): string {
   return "";
 }
 
-export async function lastWriteMs(dir: string): Promise<number> {
-  return machineOf(dir).volumes.at(dir).folder.mtimeMs;
+export async function surveyFolder(dir: string): Promise<Survey> {
+  const {
+    records: { length },
+    mtimeMs,
+  } = machineOf(dir).volumes.at(dir).folder;
+  return { bytes: length, length, files: length, changedAtMs: mtimeMs };
 }
 
 export const outputOf: typeof programs.outputOf = async command => run(command);

@@ -1,11 +1,12 @@
-import { chmodSync, utimesSync, writeFileSync } from "node:fs";
+import { chmodSync, linkSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Duplex, PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { digestOf } from "../../../../src/features/standby/host/digest.ts";
-import { lastWriteMs } from "../../../../src/features/volumes/host/last-write.ts";
+import { bytesOf } from "../../../../src/features/volumes/host/measure.ts";
 import { sendFolder } from "../../../../src/features/volumes/host/rsync.ts";
+import { surveyFolder } from "../../../../src/features/volumes/host/survey.ts";
 
 /** Results that must not depend on the programs that a host has (docs/design/host-programs.md). */
 
@@ -24,7 +25,18 @@ t.test("the last write is the newest one anywhere in the folder", async t => {
   const dir = t.testdir({ old: "", deep: { er: { busy: "" } } });
   for (const path of ["old", "deep/er", "deep", "."]) utimesSync(join(dir, path), 1, 1_000);
   utimesSync(join(dir, "deep/er/busy"), 1, 2_000.5);
-  t.equal(await lastWriteMs(dir, signal), 2_000_000);
+  t.equal((await surveyFolder(dir, signal)).changedAtMs, 2_000_000);
+});
+
+t.test("a survey counts a file with two names once, and its holes only in the length", async t => {
+  const dir = t.testdir({ one: "x".repeat(10_000), sparse: "", deep: { "odd\n name": "" } });
+  const before = await surveyFolder(dir, signal);
+  linkSync(join(dir, "one"), join(dir, "deep/two"));
+  truncateSync(join(dir, "sparse"), 2 ** 30);
+  const { files, bytes, length } = await surveyFolder(dir, signal);
+  t.strictSame([files, bytes], [5, await bytesOf(dir, signal)]);
+  t.equal(Math.round((length - before.length) / 2 ** 10), 2 ** 20);
+  await t.rejects(surveyFolder(join(dir, "missing"), signal), /No such file/);
 });
 
 /** Prints names as the Rust coreutils 0.8 do: String::from_utf8_lossy. */
