@@ -321,7 +321,9 @@ export class HostVolumes {
       await withLinked([signal, left.signal], both => this.#deps.bucket.download(part, dir, both));
       await exportFolder({ dir, stream, signal }, null);
     } finally {
-      await this.#stages.discard(id => id === stageId, signal);
+      // The client waits for the job's end, and the deletion may take longer than the export.
+      const discard: DeleteFiles = inner => this.#stages.discard(id => id === stageId, inner);
+      void this.#deleteFiles(discard, this.#stopped.signal);
     }
   }
 
@@ -418,7 +420,7 @@ export class HostVolumes {
     return {};
   }
 
-  /** Never rejects, because the next sweep of the trash tries again. */
+  /** Never rejects, because a later sweep tries again. */
   async #deleteFiles(work: DeleteFiles, signal: AbortSignal): Promise<void> {
     await work(signal).catch((error: unknown) => {
       const fields = { error: errorMessage(error) };
