@@ -10,7 +10,7 @@ import { HOSTS_FILE } from "../../../worker/core/hosts-file.ts";
 import { RESOLVER_FILE } from "../../../worker/core/resolver-file.ts";
 import type { AssetCopy } from "../../../worker/docker/project-files.ts";
 import { AssetDirectory, UnfitDirectory } from "./asset-directory.ts";
-import type { ImageReader, ReadLink } from "./image-reader.ts";
+import type { ImageReader, OpenImage, ReadLink } from "./image-reader.ts";
 
 const COPY_TIMEOUT_MS = 60_000;
 
@@ -40,46 +40,54 @@ export function copyAssets(
       ...Mounts.map(({ Destination }) => Destination),
       ...Object.keys(HostConfig.Tmpfs ?? {}),
     ].filter(path => path !== HOSTS_FILE && path !== RESOLVER_FILE);
-    const job = { ...copy, reader: deps.reader, notes, signal: inner };
-    const directories = await ownDirectories(job, mounts);
-    if (directories.length === 0 || copy.earlier.length === 0) return notes;
+    const { reader } = deps;
+    const images = [copy.image];
+    for (const { image } of copy.earlier) if (await reader.has(image, inner)) images.push(image);
+    await reader.openAll(images, inner, async opened => {
+      const job = { ...copy, images, opened, notes };
+      const directories = await ownDirectories(job, mounts);
+      if (directories.length === 0 || copy.earlier.length === 0) return;
 
-    const archive = pack();
-    const options = { path: "/", noOverwriteDirNonDir: true };
-    const sent = container.putArchive(asReadable(archive), options);
-    try {
-      await Promise.all([sent, fill(job, directories, archive)]);
-    } finally {
-      archive.destroy();
-    }
+      const archive = pack();
+      const options = { path: "/", noOverwriteDirNonDir: true };
+      const sent = container.putArchive(asReadable(archive), options);
+      try {
+        await Promise.all([sent, fill(job, directories, archive)]);
+      } finally {
+        archive.destroy();
+      }
+    });
     return notes;
   });
 }
 
 interface Job extends AssetCopy {
-  readonly reader: ImageReader;
+  /** Those that this node has. */
+  readonly images: readonly string[];
+  readonly opened: (image: string) => OpenImage;
   readonly notes: string[];
-  readonly signal: AbortSignal;
 }
 
 /** The directories that can get files, with what the container's image has in them. */
-function ownDirectories(job: Job, mounts: readonly string[]): Promise<readonly AssetDirectory[]> {
-  return job.reader.open(job.image, job.signal, async (read, readLink) => {
-    const realPath = pathResolver(readLink);
-    const realMounts = await Promise.all(mounts.map(realPath));
-    const directories: AssetDirectory[] = [];
-    for (const name of job.directories) {
-      await orNote(job, `${name} gets no earlier assets`, async () => {
-        const path = await realPath(name);
-        const mount = realMounts.find(target => isInside(target, path));
-        if (mount !== undefined) throw new UnfitDirectory(`it is in the mount at ${mount}`);
-        const directory = new AssetDirectory(name, path, realMounts);
-        await directory.list(read);
-        directories.push(directory);
-      });
-    }
-    return directories;
-  });
+async function ownDirectories(
+  job: Job,
+  mounts: readonly string[],
+): Promise<readonly AssetDirectory[]> {
+  const { read, readLink } = job.opened(job.image);
+  const realPath = pathResolver(readLink);
+  const realMounts = await Promise.all(mounts.map(realPath));
+  const directories: AssetDirectory[] = [];
+  for (const name of job.directories) {
+    await orNote(job, `${name} gets no earlier assets`, async () => {
+      const path = await realPath(name);
+      const mount = realMounts.find(target => isInside(target, path));
+      if (mount !== undefined) throw new UnfitDirectory(`it is in the mount at ${mount}`);
+      const directory = new AssetDirectory(name, path, realMounts);
+      await directory.list(read);
+      directories.push(directory);
+    });
+  }
+  return directories;
 }
 
 /** Writes the missing files into the archive. Of several with one name, the newest image's is taken. */
@@ -89,16 +97,14 @@ async function fill(
   archive: Pack,
 ): Promise<void> {
   for (const { image, title } of job.earlier) {
-    if (!(await job.reader.has(image, job.signal))) {
+    if (!job.images.includes(image)) {
       job.notes.push(`it lacks the assets of ${title}: this node could not get that image in time`);
       continue;
     }
-    await job.reader.open(image, job.signal, async read => {
-      for (const directory of directories) {
-        const lack = `${directory.name} lacks assets of ${title}`;
-        await orNote(job, lack, () => directory.addFrom(read, archive));
-      }
-    });
+    for (const directory of directories) {
+      const lack = `${directory.name} lacks assets of ${title}`;
+      await orNote(job, lack, () => directory.addFrom(job.opened(image).read, archive));
+    }
   }
   for (const directory of directories) directory.restoreTimes(archive);
   archive.finalize();

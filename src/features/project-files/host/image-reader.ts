@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { posix } from "node:path";
 import { text } from "node:stream/consumers";
+import { allOf } from "../../../base/async.ts";
 import { errorMessage, isSwarmError, orNull, SwarmError } from "../../../base/errors.ts";
 import { Turns } from "../../../base/turns.ts";
 import { MIB } from "../../../base/units.ts";
@@ -28,6 +29,11 @@ const OWNERS_MAX = 1_000;
 export type ReadPath = (path: string) => AsyncGenerator<TarEntry, void>;
 /** Returns the absolute path to which a symbolic link leads in the end. Empty for any other path. */
 export type ReadLink = (path: string) => Promise<string>;
+
+export interface OpenImage {
+  readonly read: ReadPath;
+  readonly readLink: ReadLink;
+}
 
 /** Reads files of this node's images, through containers that never start. */
 export class ImageReader {
@@ -65,48 +71,58 @@ export class ImageReader {
     return owner;
   }
 
-  /** Calls `use` with functions that read the image. */
-  open<T>(
-    image: string,
+  /** Calls `use` with a function that reads the image. */
+  open<T>(image: string, signal: AbortSignal, use: (read: ReadPath) => Promise<T>): Promise<T> {
+    return this.openAll([image], signal, opened => use(opened(image).read));
+  }
+
+  /** Like `open`, for several images, whose containers are created and removed concurrently. */
+  openAll<T>(
+    images: readonly string[],
     signal: AbortSignal,
-    use: (read: ReadPath, readLink: ReadLink) => Promise<T>,
+    use: (opened: (image: string) => OpenImage) => Promise<T>,
   ): Promise<T> {
-    return this.#withContainer(image, [], signal, id => {
+    const opened = (image: string): OpenImage => {
+      const name = containerName(keyOf(image));
       const ask = (call: "getArchive" | "infoArchive", path: string) =>
         this.#engine
-          .stream(docker => docker.getContainer(id)[call]({ path }), signal, ARCHIVE_TIMEOUT_MS)
+          .stream(docker => docker.getContainer(name)[call]({ path }), signal, ARCHIVE_TIMEOUT_MS)
           .catch(noSuchPath);
-      return use(
-        async function* (path) {
+      return {
+        async *read(path) {
           const archive = await ask("getArchive", path);
           if (archive !== null) yield* tarEntries(archive);
         },
-        async path => {
+        async readLink(path) {
           const answer = await ask("infoArchive", path);
           return answer === null ? "" : linkTargetIn(answer.resume() as IncomingMessage);
         },
-      );
-    });
+      };
+    };
+    return this.#withContainers(images, [], signal, () => use(opened));
   }
 
   /** Copies a path of the image into an empty volume. The Engine does so when it creates a container. */
   copyToVolume({ image, volume, path }: VolumeSource, signal: AbortSignal): Promise<void> {
     const mount: Mount = { Type: "volume", Source: volume, Target: path };
-    return this.#withContainer(image, [mount], signal, () => Promise.resolve());
+    return this.#withContainers([image], [mount], signal, () => Promise.resolve());
   }
 
   /**
-   * Creates a container of the image for the duration of `use`. Each image has one container name, so its
+   * Creates a container of each image for the duration of `use`. Each image has one container name, so its
    * calls take turns, and each first removes what a crash may have left.
    */
-  #withContainer<T>(
-    image: string,
+  #withContainers<T>(
+    images: readonly string[],
     mounts: readonly Mount[],
     signal: AbortSignal,
-    use: (id: string) => Promise<T>,
+    use: () => Promise<T>,
   ): Promise<T> {
-    const key = createHash("sha256").update(image).digest("hex").slice(0, NAME_DIGITS);
-    return this.#turns.take(key, async () => {
+    // All calls take their turns in the same order, so that no two wait for each other.
+    const sorted = [...new Set(images)].sort();
+    const created: string[] = [];
+    const create = async (image: string): Promise<void> => {
+      const key = keyOf(image);
       const body = idleContainer(
         image,
         await this.#inspect(image, signal),
@@ -114,10 +130,20 @@ export class ImageReader {
         mounts,
       );
       await this.#remove(key, signal);
-      const docker = this.#engine.docker(signal, ARCHIVE_TIMEOUT_MS);
-      const id = await createContainer(docker, containerName(key), body);
-      return use(id).finally(() => this.#remove(key, signal));
-    });
+      await createContainer(
+        this.#engine.docker(signal, ARCHIVE_TIMEOUT_MS),
+        containerName(key),
+        body,
+      );
+      created.push(key);
+    };
+    const inTurns = ([image, ...rest]: readonly string[]): Promise<T> =>
+      image === undefined
+        ? allOf(sorted.map(create))
+            .then(use)
+            .finally(() => allOf(created.map(key => this.#remove(key, signal))))
+        : this.#turns.take(keyOf(image), () => inTurns(rest));
+    return inTurns(sorted);
   }
 
   /** Removes reader containers left by a crash. They would prevent the removal of their images. */
@@ -135,6 +161,10 @@ export class ImageReader {
     const name = encodeURIComponent(containerName(key));
     await orNull(this.#engine.docker(signal).getContainer(name).remove({ v: true }));
   }
+}
+
+function keyOf(image: string): string {
+  return createHash("sha256").update(image).digest("hex").slice(0, NAME_DIGITS);
 }
 
 function containerName(key: string): string {
