@@ -6,6 +6,8 @@ import { asReadable } from "../system/files/tar-streams.ts";
 export interface TarEntry {
   readonly header: Header;
   readonly content: Readable;
+  /** The same bytes without a stream, which costs more than a small file does. Read only one of both. */
+  readonly chunks: AsyncIterable<Buffer>;
 }
 
 /** The entries of an archive. The reader takes the content of each before it asks for the next. */
@@ -23,6 +25,7 @@ export async function* tarEntries(source: Readable): AsyncGenerator<TarEntry, vo
       let content: Readable | undefined;
       yield {
         header: entry.header,
+        chunks: entry as AsyncIterable<Buffer>,
         // A stream for each entry would take longer than skipping it does.
         get content() {
           content ??= asReadable(entry).on("error", () => undefined);

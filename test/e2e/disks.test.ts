@@ -1,5 +1,14 @@
+import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
+import { pack } from "tar-stream";
+import { FEW_FILES } from "../../src/features/project-files/host/file-batch.ts";
+import { manifestPathOf } from "../../src/features/project-files/host/manifest-place.ts";
+import { UnpackedImages } from "../../src/features/project-files/host/unpacked-images.ts";
+import { fillVolume } from "../../src/features/project-files/host/volume-fill.ts";
+import { tarEntries } from "../../src/images/tar-entries.ts";
+import { asReadable } from "../../src/system/files/tar-streams.ts";
+import { ROOT_OWNER } from "../../src/worker/core/file-owner.ts";
 import type { LabHost } from "../lab/lab.ts";
 import {
   census,
@@ -43,6 +52,30 @@ async function sizeOn(host: LabHost): Promise<number> {
   return Number(await host.exec(["stat", "-c", "%s", await ownFile(host)]));
 }
 
+/**
+ * Fills a volume in `dir` with so many files, and unpacks them as for a read-only mount. No container is
+ * involved, because the Engine's syncs would hide a missing one.
+ */
+async function deployFiles(dir: string, count: number, text: string): Promise<void> {
+  const { signal } = new AbortController();
+  const read = () => {
+    const archive = pack();
+    for (const name of ["files", "files/sub"]) archive.entry({ name, type: "directory" });
+    for (let i = 0; i < count; i += 1) archive.entry({ name: `files/sub/${i}` }, `${text}\n`);
+    archive.finalize();
+    return tarEntries(asReadable(archive));
+  };
+  const images = new UnpackedImages(
+    join(dir, "unpacked"),
+    { open: (_image, _signal, use) => use(read), has: async () => true },
+    async () => undefined,
+  );
+  await mkdir(join(dir, "_data"), { recursive: true });
+  await images.pathOf(text, ROOT_OWNER, signal);
+  const files = { ...(await images.filesOf(text, signal)), owner: ROOT_OWNER, labels: {} };
+  await fillVolume(join(dir, "_data"), files, null, signal);
+}
+
 t.test("disks", { skip }, async t => {
   const lab = await startLab(t, "disks", { managers: 1, workers: 1 });
   const [m1, w1] = [lab.host("m1"), lab.host("w1")];
@@ -62,6 +95,25 @@ t.test("disks", { skip }, async t => {
     await m1.poweron();
     t.equal((await m1.tryExec(["cat", unsynced])).stdout, "", "the page cache is lost");
     t.equal(await sizeOn(m1), BYTES);
+  });
+
+  await t.test("a project's files survive a power cut", async t => {
+    const [many, few] = [join(m1.paths.data, "many"), join(m1.paths.data, "few")];
+    const root = `/proc/${await m1.pid()}/root`;
+    // Many files are flushed with the whole disk, so the few come last.
+    await deployFiles(root + few, 2, "old");
+    await deployFiles(root + many, FEW_FILES + 1, "new");
+    await deployFiles(root + few, 3, "new");
+    await m1.poweroff({ losesCache: true });
+    await m1.poweron();
+    for (const [dir, count] of Object.entries({ [many]: FEW_FILES + 1, [few]: 3 })) {
+      const linesIn = async (files: string): Promise<number> =>
+        Number(await m1.exec(["sh", "-c", `cat ${dir}/${files} | grep -x new | wc -l`]));
+      t.equal(await linesIn("_data/sub/*"), count, "in the volume");
+      t.equal(await linesIn("unpacked/*/files/sub/*"), count, "of a read-only mount");
+      t.equal(await linesIn("unpacked/*/content"), count, "for the next fill");
+      t.match(await m1.exec(["cat", manifestPathOf(`${dir}/_data`)]), /"image":"new"/);
+    }
   });
 
   await t.test("a damaged copy is named by a push, and replaced for a task", async t => {

@@ -1,9 +1,12 @@
-import type { BigIntStats } from "node:fs";
 import type { Clock } from "../../../base/clock.ts";
+import { NS_PER_MS } from "../../../base/units.ts";
 import { FILES_MAX } from "../../../model/service/options/project-files.ts";
+import type { FileState } from "./file-states.ts";
 
 /** Files changed more recently are not cached: timestamps are coarse, so a second change may not show. */
 const SETTLED_MS = 2_000;
+
+type Version = Pick<FileState, "dev" | "ino" | "ctimeNs" | "size">;
 
 /**
  * Caches file hashes by inode, ctime and size, as git does. Only reports use the cache. A deployment reads
@@ -17,14 +20,24 @@ export class KnownHashes {
     this.#clock = clock;
   }
 
-  async of(file: BigIntStats, read: () => Promise<string | null>): Promise<string | null> {
-    const key = [file.dev, file.ino, file.ctimeNs, file.size].join();
-    const known = this.#hashes.get(key);
-    if (known !== undefined) return known;
-    const isSettled = Number(file.ctimeMs) < this.#clock.nowMs() - SETTLED_MS;
-    const hash = await read();
-    if (this.#hashes.size >= FILES_MAX) this.#hashes.clear();
-    if (hash !== null && isSettled) this.#hashes.set(key, hash);
-    return hash;
+  /** The hashes of the files, in their order. `read` gets those that are not known. */
+  async of<F extends { readonly found: Version }>(
+    files: readonly F[],
+    read: (unknown: readonly F[]) => Promise<readonly (string | null)[]>,
+  ): Promise<readonly (string | null)[]> {
+    const settledMs = this.#clock.nowMs() - SETTLED_MS;
+    const hashes = new Map(files.map(file => [file, this.#hashes.get(keyOf(file.found)) ?? null]));
+    const unknown = files.filter(file => hashes.get(file) === null);
+    const fresh = await read(unknown);
+    if (this.#hashes.size + unknown.length > FILES_MAX) this.#hashes.clear();
+    for (const [i, file] of unknown.entries()) hashes.set(file, fresh[i] ?? null);
+    for (const [{ found }, hash] of hashes)
+      if (hash !== null && Number(found.ctimeNs) / NS_PER_MS < settledMs)
+        this.#hashes.set(keyOf(found), hash);
+    return [...hashes.values()];
   }
+}
+
+function keyOf({ dev, ino, ctimeNs, size }: Version): string {
+  return [dev, ino, ctimeNs, size].join();
 }

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { constants } from "node:fs";
-import { type FileHandle, lchown, mkdir, open, symlink } from "node:fs/promises";
+import { type FileHandle, lchown, mkdir, open } from "node:fs/promises";
 import { errnoOf } from "../../../base/errors.ts";
 import type { FileOwner } from "../../../worker/core/file-owner.ts";
 
@@ -40,11 +40,6 @@ export async function createDirectory(path: string, ownership: Ownership): Promi
   await mkdir(path, PRIVATE_DIRECTORY);
   await using directory = await open(path, AS_DIRECTORY);
   await setOwnership(directory, ownership);
-}
-
-export async function createLink(path: string, target: string, owner: FileOwner): Promise<void> {
-  await symlink(target, path);
-  await setOwner(path, owner);
 }
 
 export async function setOwner(path: string, { uid, gid }: FileOwner): Promise<void> {

@@ -144,23 +144,26 @@ export class ProjectFiles implements TaskProjectFiles {
     const hidden = new Map<string, Mount>();
     const notes = new Set<string>();
     for (const mount of body.HostConfig.Mounts ?? []) {
-      const files = await this.#filesOf(work, body, mount, signal);
-      if (files === null) {
+      const image = imageOf(work, mount);
+      if (image === null) {
         mounts.push(isPathVolume(mount) ? withoutFileLabels(mount) : mount);
         continue;
       }
       // A mount of the type `image` needs no volume: it shows the unpacked files, read-only.
       if (mount.Type === "image") {
-        mounts.push(bind(files.path, { ...mount, ReadOnly: true }));
+        mounts.push(
+          bind(await this.#readOnlyPath(image, body, signal), { ...mount, ReadOnly: true }),
+        );
         continue;
       }
+      const files = await this.#filesOf(image, work, body, mount, signal);
       const volume = withoutFileLabels(mount);
       const dir = await this.#createVolume(volume, signal);
       const parts = await this.#volumes.take(dir, async () => {
         await adoptVolume(dir, files);
         // Fill a seed now, even for a one-off task. Only its fill marks the volume as data: without that,
         // later deployments would replace its files.
-        if (isSeed(files.labels)) await fillVolume(dir, files, this.#keeper(mount, signal));
+        if (isSeed(files.labels)) await fillVolume(dir, files, this.#keeper(mount, signal), signal);
         // Claim the files first, because a one-off task's copy inherits the volume's current owners.
         if (isOneOff(work))
           await claimFiles(dir, files, mount, await this.#writerOf(work, body, mount, signal));
@@ -191,7 +194,7 @@ export class ProjectFiles implements TaskProjectFiles {
     { mount, dir, files, changes }: DifferingVolume,
     signal: AbortSignal,
   ): Promise<readonly Mount[]> {
-    const fill = (copy: string): Promise<void> => fillVolume(copy, files, null);
+    const fill = (copy: string): Promise<void> => fillVolume(copy, files, null, signal);
     const { copy, databases } = await this.#copies.create(assigned.task.id, dir, fill);
     const { Version } = await this.#deps.engine.docker(signal).version();
     const hasSubpaths = hasFeature(Version, VOLUME_SUBPATH);
@@ -217,21 +220,27 @@ export class ProjectFiles implements TaskProjectFiles {
     // same ones whatever that container is, so its id can be empty.
     const body = containerConfig({ mainContainerId: "", ...work }, []);
     for (const mount of body.HostConfig.Mounts ?? []) {
-      const files = await this.#filesOf(work, body, mount, signal);
-      if (files === null || mount.Type === "image") {
+      const image = imageOf(work, mount);
+      if (image === null) {
         if (isPathVolume(mount)) await this.#prepareData(work, body, mount, signal);
         continue;
       }
+      if (mount.Type === "image") {
+        // The files may have been removed since the container was created.
+        await this.#readOnlyPath(image, body, signal);
+        continue;
+      }
+      const files = await this.#filesOf(image, work, body, mount, signal);
       const dir = await this.#directoryOf(mount.Source ?? "", signal);
       await this.#volumes.take(dir, async () => {
         const hasCopy = isOneOff(work) && (await this.#copies.has(work.assigned.task.id, dir));
         // A one-off task never updates the project's files in the volume. If it has its own copy, `prepare`
         // has done all that it needs.
-        if (!isOneOff(work)) await fillVolume(dir, files, this.#keeper(mount, signal));
+        if (!isOneOff(work)) await fillVolume(dir, files, this.#keeper(mount, signal), signal);
         if (hasCopy) return;
         if (files.isFile) await linkMountedFile(dir);
         const path = subpathOf(mount);
-        const isFile = path !== "" && (await files.tree()).get(path)?.kind === "file";
+        const isFile = path !== "" && !files.isFile && files.tree.get(path)?.kind === "file";
         await Directory.use(dir, root => createSubpath(root, path, isFile ? files.owner : null));
         await claimFiles(dir, files, mount, await this.#writerOf(work, body, mount, signal));
       });
@@ -295,24 +304,31 @@ export class ProjectFiles implements TaskProjectFiles {
     );
   }
 
-  /** The unpacked files that the mount gets. Null if it gets no files of the project. */
+  /** Where the files of a read-only mount are on this host. */
+  async #readOnlyPath(
+    image: string,
+    { Image, User = "" }: ContainerCreateBody,
+    signal: AbortSignal,
+  ): Promise<string> {
+    return this.#unpacked.pathOf(image, await this.#reader.ownerOf(Image, User, signal), signal);
+  }
+
+  /** The files that the mount's volume gets from `image`. */
   async #filesOf(
+    image: string,
     work: TaskWork,
     { Image, User = "" }: ContainerCreateBody,
     mount: Mount,
     signal: AbortSignal,
-  ): Promise<Filling | null> {
-    const image = filesOf(mount);
-    // Ignore an image name that comes from a template: the managers have not checked access to it.
-    if (image === null || !imagesIn(work).includes(image)) return null;
+  ): Promise<Filling> {
     const owner = await this.#reader.ownerOf(Image, User, signal);
     const labels = mount.VolumeOptions?.Labels ?? {};
     const { isRollback } = work.assigned.task;
-    const files = { ...(await this.#unpacked.get(image, owner, signal)), labels, isRollback };
-    if (mount.Type === "image" || !mount.ReadOnly || owner.uid === 0) return files;
+    const files = { ...(await this.#unpacked.filesOf(image, signal)), owner, labels, isRollback };
+    if (!mount.ReadOnly || owner.uid === 0) return files;
     // A container that only reads need not own the files, unless some are not world-readable. So they stay
     // root's, and a service that writes them can still claim them.
-    const entries = [files, ...(await files.tree()).values()];
+    const entries = [files, ...files.tree.values()];
     return entries.some(({ mode }) => (mode & constants.S_IROTH) === 0)
       ? files
       : { ...files, owner: ROOT_OWNER };
@@ -424,7 +440,7 @@ async function claimFiles(
   writer: Writer | null,
 ): Promise<void> {
   if (writer === null) return;
-  const access = await accessIn(files, subpathOf(mount));
+  const access = accessIn(files, subpathOf(mount));
   const path = files.isFile ? SINGLE_FILE : subpathOf(mount);
   await Directory.use(dir, root => claimPath(root, path, writer, access));
 }
@@ -437,6 +453,13 @@ function explainFullDisk(error: unknown): never {
 
 function imagesIn({ assigned }: TaskWork): readonly string[] {
   return readService(assigned.spec).mounts.flatMap(mount => filesOf(mount) ?? []);
+}
+
+/** The image with the mount's files. Null if it gets no files of the project. */
+function imageOf(work: TaskWork, mount: Mount): string | null {
+  const image = filesOf(mount);
+  // Ignore an image name that comes from a template: the managers have not checked access to it.
+  return image !== null && imagesIn(work).includes(image) ? image : null;
 }
 
 function isPathVolume({ Type, VolumeOptions }: Mount): boolean {

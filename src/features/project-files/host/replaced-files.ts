@@ -26,7 +26,7 @@ export async function copyFiles(
     const done = await to.below(parent, async target => {
       await from.below(parentOf(path), source =>
         source.read(name, Number.POSITIVE_INFINITY, content =>
-          createFile(target.at(name), content, null),
+          createFile(target.at(name), content, null, { isDurable: false }),
         ),
       );
     });

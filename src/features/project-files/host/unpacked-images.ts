@@ -2,40 +2,47 @@ import { lstat, mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { orMissing } from "../../../base/errors.ts";
 import { Turns } from "../../../base/turns.ts";
-import type { FileEntry } from "../../../model/node/file-entry.ts";
-import type { FileTree } from "../../../model/project-files/fill-plan.ts";
+import { type FileTree, SINGLE_FILE } from "../../../model/project-files/fill-plan.ts";
 import { nameOnNode } from "../../../model/service/options/cluster-image.ts";
 import { FILES_PATH } from "../../../model/service/options/project-files.ts";
 import { syncDir } from "../../../system/files/durable.ts";
+import { removeTree } from "../../../system/files/remove-tree.ts";
 import type { FileOwner } from "../../../worker/core/file-owner.ts";
+import { Directory } from "./directory.ts";
 import type { ImageReader } from "./image-reader.ts";
+import { createEntries } from "./new-entries.ts";
 import { createFile, hashOf, PRIVATE_DIRECTORY } from "./new-files.ts";
-import { ROOT, unpack } from "./unpack.ts";
+import { type ImageEntry, type Origin, ROOT, unpack } from "./unpack.ts";
 
 const NAME_DIGITS = 32;
 /** The suffix of a directory that is being written or removed. */
 const PARTIAL = ".partial";
 const IMAGE_FILE = "image";
-const TREE_FILE = "tree.json";
+const ENTRIES_FILE = "entries.json";
+const CONTENT_FILE = "content";
 
-/** The files of an image on this host. They never change. */
-export interface Unpacked {
+/** The files of an image, as a source for fills. They never change. */
+export interface ImageFiles {
   readonly image: string;
-  readonly owner: FileOwner;
-  /** The file or directory. */
-  readonly path: string;
+  /** Whether the mounted path is a single file, and its mode. */
   readonly isFile: boolean;
   readonly mode: number;
-  /** The entries below `path`. A single file has one entry, whose path is empty. */
-  tree(): Promise<FileTree>;
+  /** The entries by their paths in a volume. */
+  readonly tree: FileTree;
+  readonly origins: ReadonlyMap<string, Origin>;
+  /** The file to which the origins refer. */
+  readonly contentFile: string;
 }
 
 /** Resolves when this node has the image. */
 export type FetchImage = (image: string, signal: AbortSignal) => Promise<void>;
 
 /**
- * Keeps the unpacked files of projects in a private directory. Each image and owner has a subdirectory with
- * the files (`ROOT`), the image's name (`IMAGE_FILE`), and the list of the files (`TREE_FILE`).
+ * Keeps the files of projects in a private directory. Each subdirectory has its image's name (`IMAGE_FILE`),
+ * and one of two forms of the files:
+ * - For volumes: a list (`ENTRIES_FILE`) and all content in one file (`CONTENT_FILE`). So a release creates
+ *   only the files that it changes.
+ * - For read-only mounts: the real files (`ROOT`), once for each owner.
  */
 export class UnpackedImages {
   readonly #dir: string;
@@ -49,38 +56,73 @@ export class UnpackedImages {
     this.#reader = reader;
   }
 
-  /** Unpacks the image unless that was done before. */
-  get(image: string, owner: FileOwner, signal: AbortSignal): Promise<Unpacked> {
-    const key = `${hashOf(image).slice(0, NAME_DIGITS)}-${owner.uid}-${owner.gid}`;
-    const dir = join(this.#dir, key);
-    const path = join(dir, ROOT);
-    return this.#turns.take(key, async () => {
-      if ((await orMissing(lstat(dir))) === null) await this.#unpack(image, owner, dir, signal);
-      const found = await lstat(path);
-      const tree = (): Promise<FileTree> => readTree(dir);
-      return { image, owner, path, isFile: found.isFile(), mode: found.mode, tree };
+  /** The form for volumes. */
+  async filesOf(image: string, signal: AbortSignal): Promise<ImageFiles> {
+    const dir = await this.#keep(image, "content", signal, async (partial, entries) => {
+      await createFile(join(partial, ENTRIES_FILE), [Buffer.from(JSON.stringify(entries))], null);
     });
+    const entries: ImageEntry[] = JSON.parse(await readFile(join(dir, ENTRIES_FILE), "utf8"));
+    const { kind, mode = 0 } = entries[0]?.entry ?? {};
+    const isFile = kind === "file";
+    const inner = isFile ? entries : entries.slice(1);
+    const pathOf = ({ path }: ImageEntry): string => path.slice(ROOT.length + 1) || SINGLE_FILE;
+    return {
+      image,
+      isFile,
+      mode,
+      tree: new Map(inner.map(one => [pathOf(one), one.entry])),
+      origins: new Map(inner.map(one => [pathOf(one), one.origin])),
+      contentFile: join(dir, CONTENT_FILE),
+    };
   }
 
-  async #unpack(image: string, owner: FileOwner, dir: string, signal: AbortSignal): Promise<void> {
-    await this.#fetch(image, signal);
-    const partial = `${dir}${PARTIAL}`;
-    await removeAll(partial);
-    await mkdir(partial, { recursive: true, mode: PRIVATE_DIRECTORY });
-    try {
-      const name = nameOnNode(image);
-      const tree = await this.#reader.open(name, signal, read =>
-        unpack(read(FILES_PATH), partial, owner, signal),
-      );
-      await createFile(join(partial, IMAGE_FILE), [Buffer.from(name)], null);
-      await createFile(join(partial, TREE_FILE), [Buffer.from(JSON.stringify([...tree]))], null);
-      await syncDir(partial);
-      await rename(partial, dir);
-      await syncDir(this.#dir);
-      await syncDir(dirname(this.#dir));
-    } finally {
+  /** The form for read-only mounts. Returns the path of the file or directory. */
+  async pathOf(image: string, owner: FileOwner, signal: AbortSignal): Promise<string> {
+    const form = `${owner.uid}-${owner.gid}`;
+    const dir = await this.#keep(image, form, signal, async (partial, entries) => {
+      const content = join(partial, CONTENT_FILE);
+      const owned = entries.map(({ path, entry: { mode }, origin }) => ({
+        path,
+        origin,
+        ownership: { ...owner, mode },
+      }));
+      await Directory.use(partial, root => createEntries(root, owned, content, signal));
+      await rm(content);
+    });
+    return join(dir, ROOT);
+  }
+
+  /** Returns the subdirectory of a form. For a new one, unpacks the image, and `finish` adds the rest. */
+  #keep(
+    image: string,
+    form: string,
+    signal: AbortSignal,
+    finish: (partial: string, entries: readonly ImageEntry[]) => Promise<void>,
+  ): Promise<string> {
+    const key = `${hashOf(image).slice(0, NAME_DIGITS)}-${form}`;
+    const dir = join(this.#dir, key);
+    return this.#turns.take(key, async () => {
+      if ((await orMissing(lstat(dir))) !== null) return dir;
+      await this.#fetch(image, signal);
+      const partial = `${dir}${PARTIAL}`;
       await removeAll(partial);
-    }
+      await mkdir(partial, { recursive: true, mode: PRIVATE_DIRECTORY });
+      try {
+        const name = nameOnNode(image);
+        const entries = await this.#reader.open(name, signal, read =>
+          unpack(read(FILES_PATH), join(partial, CONTENT_FILE)),
+        );
+        await finish(partial, entries);
+        await createFile(join(partial, IMAGE_FILE), [Buffer.from(name)], null);
+        await syncDir(partial);
+        await rename(partial, dir);
+        await syncDir(this.#dir);
+        await syncDir(dirname(this.#dir));
+        return dir;
+      } finally {
+        await removeAll(partial);
+      }
+    });
   }
 
   /** Whether this node has ever unpacked an image. */
@@ -107,13 +149,6 @@ export class UnpackedImages {
   }
 }
 
-function removeAll(dir: string): Promise<void> {
-  return rm(dir, { recursive: true, force: true });
-}
-
-/** Reads `TREE_FILE`, and makes its paths relative to `ROOT`. `ROOT` itself is kept only if it is a file. */
-async function readTree(dir: string): Promise<FileTree> {
-  const entries: [string, FileEntry][] = JSON.parse(await readFile(join(dir, TREE_FILE), "utf8"));
-  const content = entries.filter(([path, { kind }]) => path !== ROOT || kind === "file");
-  return new Map(content.map(([path, entry]) => [path.slice(ROOT.length + 1), entry]));
+async function removeAll(dir: string): Promise<void> {
+  if ((await orMissing(lstat(dir))) !== null) await removeTree(dir);
 }

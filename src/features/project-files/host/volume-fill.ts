@@ -1,8 +1,6 @@
-import { type BigIntStats, createReadStream } from "node:fs";
-import { readlink, rename, rmdir, unlink } from "node:fs/promises";
-import { join, posix } from "node:path";
+import { rename, rmdir, unlink } from "node:fs/promises";
+import { posix } from "node:path";
 import { errnoOf, SwarmError } from "../../../base/errors.ts";
-import type { FileEntry } from "../../../model/node/file-entry.ts";
 import {
   ACCESS_LABEL,
   type Access,
@@ -28,25 +26,21 @@ import {
   SINGLE_FILE,
   unaffectedFiles,
 } from "../../../model/project-files/fill-plan.ts";
+import type { FileOwner } from "../../../worker/core/file-owner.ts";
 import { Directory } from "./directory.ts";
-import {
-  createDirectory,
-  createFile,
-  createLink,
-  hashOf,
-  type Ownership,
-  setOwnership,
-} from "./new-files.ts";
-import type { Unpacked } from "./unpacked-images.ts";
+import type { FileState } from "./file-states.ts";
+import { createEntries, syncDirectories } from "./new-entries.ts";
+import { hashOf, setOwnership } from "./new-files.ts";
+import { type Move, stagedWrites } from "./staged-writes.ts";
+import type { ImageFiles } from "./unpacked-images.ts";
 import {
   hideManifest,
   isEmpty,
   manifestOf,
   OWN_PREFIX,
-  removeEntry,
   saveManifest,
   storedManifest,
-  temporaryOf,
+  withStage,
 } from "./volume-manifest.ts";
 import { saveOwners } from "./volume-owners.ts";
 import { scanVolume, type VolumeScan } from "./volume-scan.ts";
@@ -67,7 +61,8 @@ const PLANS_MAX = 5;
 const HOLDS_DATA = "holds data, and gets no files of the project";
 
 /** The files for a volume. */
-export interface Filling extends Unpacked {
+export interface Filling extends ImageFiles {
+  readonly owner: FileOwner;
   /** The labels of the mount. */
   readonly labels: Readonly<Record<string, string>>;
   readonly isRollback?: boolean | undefined;
@@ -80,7 +75,6 @@ interface Fill {
   readonly plan: FillPlan;
   /** The owner and mode for the directory of the volume itself. */
   readonly own: Access;
-  readonly temporary: string;
 }
 
 export interface FillPreview {
@@ -105,9 +99,9 @@ export function adoptVolume(dir: string, files: Filling): Promise<void> {
 }
 
 /** The owner and mode that were set in the project for a path of the files. */
-export async function accessIn({ labels, tree }: Filling, path: string): Promise<Access> {
+export function accessIn({ labels, tree, isFile }: Filling, path: string): Access {
   if (!(ACCESS_LABEL in labels)) return {};
-  const paths = [...new Set(["", ...(await tree()).keys()])].sort();
+  const paths = isFile ? [""] : ["", ...tree.keys()].sort();
   return accessOf(traitsOf(labels, paths.length)[paths.indexOf(path)]?.access);
 }
 
@@ -131,7 +125,12 @@ export type KeepFiles = (root: Directory, paths: readonly string[]) => Promise<v
  * Writes the project's files into a volume, and keeps everything that containers have written. Calls
  * for the same volume must not overlap.
  */
-export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null): Promise<void> {
+export function fillVolume(
+  dir: string,
+  files: Filling,
+  keep: KeepFiles | null,
+  signal: AbortSignal,
+): Promise<void> {
   return Directory.use(dir, async root => {
     await hideManifest(root);
     for (let plans = 0; ; plans += 1) {
@@ -152,7 +151,8 @@ export function fillVolume(dir: string, files: Filling, keep: KeepFiles | null):
       // Record the planned changes first, so that after a crash they are not mistaken for a container's
       // writes.
       await saveManifest(root, fill.plan.during);
-      if (await carryOut(fill)) await saveManifest(root, fill.plan.after);
+      const isComplete = await withStage(root, stage => carryOut(fill, stage, signal));
+      if (isComplete) await saveManifest(root, fill.plan.after);
     }
   });
 }
@@ -185,7 +185,7 @@ async function manifestFor(root: Directory, { isFile, labels }: Filling): Promis
 /** Scans the volume, and plans the changes that bring it to the version of `files`. */
 async function newFill(root: Directory, manifest: FillManifest, files: Filling): Promise<Fill> {
   const { isFile, labels } = files;
-  const entries = [...(await files.tree())].sort(([a], [b]) => (a < b ? -1 : 1));
+  const entries = [...files.tree].sort(([a], [b]) => (a < b ? -1 : 1));
   // The mount's labels list *traits*, such as owner and mode, for each entry in sorted order. If the
   // project's path is a directory, the list begins with the traits of that directory, so the entries start
   // at index 1.
@@ -194,8 +194,7 @@ async function newFill(root: Directory, manifest: FillManifest, files: Filling):
   const tree = new Map(
     entries
       .map(([path, entry], i) => [path, { ...entry, ...traits[isFile ? i : i + 1] }] as const)
-      .filter(([path]) => !path.startsWith(OWN_PREFIX))
-      .map(([path, entry]) => [path || SINGLE_FILE, entry]),
+      .filter(([path]) => !path.startsWith(OWN_PREFIX)),
   );
   const target = {
     image: versionOf(files),
@@ -211,37 +210,49 @@ async function newFill(root: Directory, manifest: FillManifest, files: Filling):
   const assume = unaffectedFiles(manifest, target);
   const scan = await scanVolume(root, [manifest.sent, manifest.pending, tree], { assume });
   const plan = planFill(manifest, scan.tree, target);
-  return { root, files, scan, plan, own, temporary: await temporaryOf(root) };
+  return { root, files, scan, plan, own };
 }
 
-/** Applies the fill's plan. Returns false if a container has changed one of the paths since the scan. */
-async function carryOut(fill: Fill): Promise<boolean> {
-  const { root, scan, plan, own, temporary } = fill;
-  await removeEntry(temporary);
-  if (Object.keys(own).length > 0) {
-    const { uid, gid, mode } = await root.handle.stat();
-    await setOwnership(root.handle, { uid, gid, mode, ...own });
-  }
+/**
+ * Applies the fill's plan. Returns false if a container has changed one of the paths since the scan. No file
+ * gets its name before its content is on the disk, and all names are there when this returns.
+ */
+async function carryOut(
+  { root, files, scan, plan, own }: Fill,
+  stage: Directory,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { uid, gid, mode } = await root.handle.stat();
+  const top = { uid, gid, mode, ...own };
   const removed = new Set(plan.removals);
+  const existing = (path: string): FileState | undefined =>
+    removed.has(path) ? undefined : scan.stats.get(path);
+  const { origins, owner: user, contentFile } = files;
+  const { entries, moves } = stagedWrites(plan.writes, { origins, user, top, existing });
+  await createEntries(stage, entries, contentFile, signal);
+
+  if (Object.keys(own).length > 0) await setOwnership(root.handle, top);
   let isComplete = true;
-  const change = async (
-    path: string,
-    work: (dir: Directory, name: string) => Promise<boolean>,
-  ): Promise<void> => {
-    const isDone = await root.below(parentOf(path), dir => work(dir, posix.basename(path)));
-    isComplete &&= isDone === true;
-  };
-  for (const path of removed) {
+  // In reverse order, a directory is emptied before its parent removes it.
+  const removals = Map.groupBy(plan.removals, parentOf);
+  for (const [parent, paths] of [...removals].sort(([a], [b]) => (a < b ? 1 : -1))) {
     // Removals stop at the first path that has changed. Writes go on, since each checks its own path.
-    if (isComplete) await change(path, (dir, name) => remove(dir, name, scan.stats.get(path)));
+    const removeAll = async (dir: Directory): Promise<boolean> => {
+      for (const path of paths)
+        if (!(await remove(dir, posix.basename(path), scan.stats.get(path)))) return false;
+      return true;
+    };
+    isComplete &&= (await root.below(parent, removeAll)) === true;
   }
-  for (const [path, entry] of plan.writes) {
-    const old = removed.has(path) ? undefined : scan.stats.get(path);
-    await change(path, (dir, name) => write(fill, { path, entry, old }, dir, name));
+  const arrivals = Map.groupBy(moves, ({ path }) => parentOf(path));
+  for (const [parent, group] of arrivals) {
+    const isFound = await root.below(parent, async dir => {
+      for (const move of group)
+        if (!(await moveIn(stage, dir, move, existing(move.path)))) isComplete = false;
+    });
+    if (isFound === null) isComplete = false;
   }
-  for (const path of new Set([...plan.during.pending.keys()].map(parentOf))) {
-    await root.below(path, dir => dir.handle.sync());
-  }
+  await syncDirectories(root, [...new Set([...removals.keys(), ...arrivals.keys()])], signal);
   return isComplete;
 }
 
@@ -249,7 +260,7 @@ async function carryOut(fill: Fill): Promise<boolean> {
 async function isAsScanned(
   dir: Directory,
   name: string,
-  old: BigIntStats | undefined,
+  old: FileState | undefined,
 ): Promise<boolean> {
   const now = await dir.stat(name);
   if (now === null || old === undefined) return now === null && old === undefined;
@@ -257,14 +268,10 @@ async function isAsScanned(
   return now.isDirectory() || (now.ctimeNs === old.ctimeNs && now.size === old.size);
 }
 
-async function remove(
-  dir: Directory,
-  name: string,
-  old: BigIntStats | undefined,
-): Promise<boolean> {
+async function remove(dir: Directory, name: string, old: FileState | undefined): Promise<boolean> {
   if (!(await isAsScanned(dir, name, old))) return false;
   try {
-    await (old?.isDirectory() ? rmdir : unlink)(dir.at(name));
+    await (old?.kind === "directory" ? rmdir : unlink)(dir.at(name));
     return true;
   } catch (error) {
     if (errnoOf(error) === "ENOTEMPTY") return false;
@@ -272,41 +279,17 @@ async function remove(
   }
 }
 
-interface Write {
-  readonly path: string;
-  readonly entry: FileEntry;
-  readonly old: BigIntStats | undefined;
-}
-
-/** Writes one entry by renaming a temporary one. Returns false if a container has changed the path. */
-async function write(
-  { temporary, files }: Fill,
-  { path, entry, old }: Write,
+/** Gives `dir` an entry of the stage. Returns false if a container has changed the path. */
+async function moveIn(
+  stage: Directory,
   dir: Directory,
-  name: string,
+  { path, staged, ownership }: Move,
+  old: FileState | undefined,
 ): Promise<boolean> {
-  // Prefer the current owner: a container's entrypoint may have given the files to another user.
-  const parent = await dir.handle.stat();
-  const { uid, gid } = old ?? (parent.uid === 0 ? files.owner : parent);
-  const access = accessOf(entry.access);
-  const mode = entry.mode | (access.mode ?? 0);
-  const ownership: Ownership = { uid: Number(uid), gid: Number(gid), ...access, mode };
-  if (old?.isDirectory())
+  const name = posix.basename(path);
+  if (staged === null)
     return (await dir.below(name, inner => setOwnership(inner.handle, ownership))) !== null;
-  const source = files.isFile ? files.path : join(files.path, path);
-  try {
-    if (entry.kind === "directory") await createDirectory(temporary, ownership);
-    else if (entry.kind === "link") await createLink(temporary, await readlink(source), ownership);
-    else await createFile(temporary, contentOf(source), ownership);
-    if (!(await isAsScanned(dir, name, old))) return false;
-    await rename(temporary, dir.at(name));
-    return true;
-  } finally {
-    await removeEntry(temporary);
-  }
-}
-
-/** Opens the file only when it is read. */
-async function* contentOf(path: string): AsyncGenerator<Buffer, void> {
-  yield* createReadStream(path);
+  if (!(await isAsScanned(dir, name, old))) return false;
+  await rename(stage.at(staged), dir.at(name));
+  return true;
 }

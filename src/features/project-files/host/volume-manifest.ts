@@ -1,7 +1,7 @@
-import { lstat, opendir, readFile, rmdir, unlink } from "node:fs/promises";
-import { dirname } from "node:path";
+import { lstat, mkdir, opendir, readFile, rmdir, unlink } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
-import { orMissing } from "../../../base/errors.ts";
+import { errnoOf, orMissing } from "../../../base/errors.ts";
 import { MIB } from "../../../base/units.ts";
 import {
   MANIFEST,
@@ -10,8 +10,10 @@ import {
 } from "../../../model/project-files/fill-manifest.ts";
 import { type FillManifest, NO_MANIFEST } from "../../../model/project-files/fill-plan.ts";
 import { replaceFile } from "../../../system/files/durable.ts";
-import type { Directory } from "./directory.ts";
+import { removeTree } from "../../../system/files/remove-tree.ts";
+import { Directory } from "./directory.ts";
 import { hasHiddenManifest, manifestPathOf } from "./manifest-place.ts";
+import { PRIVATE_DIRECTORY } from "./new-files.ts";
 
 /**
  * Reads and writes a volume's *manifest*, which lists the project's files that were written into the
@@ -43,7 +45,7 @@ export async function hideManifest(root: Directory): Promise<void> {
   if (packed === null) return;
   if (!(await hasHiddenManifest(root.origin)))
     await replaceFile(manifestPathOf(root.origin), packed);
-  for (const name of [TEMPORARY, MANIFEST]) await removeEntry(root.at(name));
+  for (const name of [TEMPORARY, MANIFEST]) await removeEntry(join(root.origin, name));
   await root.handle.sync();
 }
 
@@ -66,14 +68,31 @@ export async function saveManifest(root: Directory, manifest: FillManifest): Pro
   await replaceFile(manifestPathOf(root.origin), manifestText(manifest));
 }
 
-/** The temporary path for a new file: next to the data directory, or inside it if that is a mount point. */
-export async function temporaryOf(root: Directory): Promise<string> {
+/**
+ * Runs `work` in an empty, private directory from which files can be renamed into the volume. It lies next
+ * to the data directory, or inside it if that is a mount point.
+ */
+export async function withStage<T>(
+  root: Directory,
+  work: (stage: Directory) => Promise<T>,
+): Promise<T> {
   const [own, parent] = await Promise.all([root.handle.stat(), lstat(dirname(root.origin))]);
-  return own.dev === parent.dev ? `${root.origin}${TEMPORARY}` : root.at(TEMPORARY);
+  const path = own.dev === parent.dev ? `${root.origin}${TEMPORARY}` : join(root.origin, TEMPORARY);
+  await removeEntry(path);
+  await mkdir(path, PRIVATE_DIRECTORY);
+  try {
+    return await Directory.use(path, work);
+  } finally {
+    await removeEntry(path);
+  }
 }
 
-/** Removes a file, a link or an empty directory, if there is one. */
-export async function removeEntry(path: string): Promise<void> {
+/** Removes whatever is at the path. Mostly that needs no process. */
+async function removeEntry(path: string): Promise<void> {
   const found = await orMissing(lstat(path));
-  if (found !== null) await (found.isDirectory() ? rmdir : unlink)(path);
+  if (found === null) return;
+  await (found.isDirectory() ? rmdir : unlink)(path).catch((error: unknown) => {
+    if (errnoOf(error) !== "ENOTEMPTY") throw error;
+    return removeTree(path);
+  });
 }

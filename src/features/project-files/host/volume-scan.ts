@@ -1,26 +1,22 @@
-import { createHash } from "node:crypto";
-import type { BigIntStats } from "node:fs";
-import { opendir, readlink } from "node:fs/promises";
+import { opendir, readdir } from "node:fs/promises";
 import { posix } from "node:path";
-import { allOf } from "../../../base/async.ts";
 import type { FileEntry } from "../../../model/node/file-entry.ts";
 import type { InnerPath } from "../../../model/node/path-volumes.ts";
 import { type FileTree, parentOf } from "../../../model/project-files/fill-plan.ts";
-import { FILES_MAX, FILES_MAX_BYTES } from "../../../model/service/options/project-files.ts";
+import { FILES_MAX } from "../../../model/service/options/project-files.ts";
 import type { Directory } from "./directory.ts";
+import { type FileState, hashesOf, statesOf } from "./file-states.ts";
 import type { KnownHashes } from "./known-hashes.ts";
 import { hashOf } from "./new-files.ts";
 import { OWN_PREFIX } from "./volume-manifest.ts";
 
 /** Stands for an entry that is in none of the known trees, and so is not read. */
 const UNKNOWN: FileEntry = { kind: "other", hash: "", bytes: 0, mode: 0 };
-/** Files are read concurrently, because on a busy host every single call waits for a CPU. */
-const READS_AT_ONCE = 32;
 
 export interface VolumeScan {
   readonly tree: FileTree;
   /** The state of each entry before it was read. */
-  readonly stats: ReadonlyMap<string, BigIntStats>;
+  readonly stats: ReadonlyMap<string, FileState>;
 }
 
 /** Ways for a scan to avoid reading files. */
@@ -38,66 +34,50 @@ export async function scanVolume(
   { assume, hashes }: ScanShortcuts,
 ): Promise<VolumeScan> {
   const tree = new Map<string, FileEntry>();
-  const stats = new Map<string, BigIntStats>();
   const versionsOf = (path: string): readonly FileEntry[] =>
     known.flatMap(files => files.get(path) ?? []);
+  // First list the directories. The entries that matter are then read together.
+  const paths: string[] = [];
   const visit = async (dir: Directory, prefix: string): Promise<void> => {
-    const names: string[] = [];
-    for await (const listed of await opendir(dir.path)) {
+    for (const listed of await readdir(dir.path, { withFileTypes: true })) {
       const path = prefix + listed.name;
       if (path.startsWith(OWN_PREFIX)) continue;
-      if (versionsOf(path).length === 0) {
-        tree.set(path, UNKNOWN);
+      const isKnown = known.some(files => files.get(path));
+      const assumed = isKnown ? listed.isFile() && assume?.(path) : UNKNOWN;
+      if (assumed) {
+        tree.set(path, assumed);
         continue;
       }
-      const assumed = listed.isFile() ? assume?.(path) : undefined;
-      if (assumed) tree.set(path, assumed);
-      else names.push(listed.name);
+      paths.push(path);
+      if (listed.isDirectory()) await dir.below(listed.name, inner => visit(inner, `${path}/`));
     }
-    const read = async (name: string): Promise<void> => {
-      const path = prefix + name;
-      const found = await dir.stat(name);
-      if (found === null) return;
-      stats.set(path, found);
-      tree.set(path, await entryOf({ dir, name, found }, versionsOf(path), hashes));
-    };
-    for (let at = 0; at < names.length; at += READS_AT_ONCE)
-      await allOf(names.slice(at, at + READS_AT_ONCE).map(read));
-    for (const name of names.filter(child => stats.get(prefix + child)?.isDirectory()))
-      await dir.below(name, inner => visit(inner, `${prefix}${name}/`));
   };
   await visit(root, "");
+  const stats = new Map<string, FileState>();
+  const unread: ScannedFile[] = [];
+  for (const [i, found] of (await statesOf(root, paths)).entries()) {
+    const path = paths[i];
+    if (found === null || path === undefined) continue;
+    const { kind, target, size, mode } = found;
+    const entry = { kind, hash: target && hashOf(target), bytes: Number(size), mode: Number(mode) };
+    stats.set(path, found);
+    tree.set(path, entry);
+    // Before the node writes a deployment's files, it knows all versions that matter. A file with none of
+    // their sizes differs from them all, and needs no hash. A scan for a report (with `hashes`) always needs
+    // one, because the client compares it with a version that the node has not seen yet.
+    const needsHash = hashes || versionsOf(path).some(({ bytes }) => bytes === entry.bytes);
+    if (kind === "file" && needsHash) unread.push({ path, found, entry });
+  }
+  const sums = await (hashes?.of(unread, rest => hashesOf(root, rest)) ?? hashesOf(root, unread));
+  for (const [i, { path, entry }] of unread.entries())
+    tree.set(path, { ...entry, hash: sums[i] ?? "" });
   return { tree, stats };
 }
 
-interface Found {
-  readonly dir: Directory;
-  readonly name: string;
-  readonly found: BigIntStats;
-}
-
-async function entryOf(
-  { dir, name, found }: Found,
-  versions: readonly FileEntry[],
-  hashes: KnownHashes | undefined,
-): Promise<FileEntry> {
-  const entry = { hash: "", bytes: Number(found.size), mode: Number(found.mode) };
-  if (found.isDirectory()) return { ...entry, kind: "directory" };
-  if (found.isSymbolicLink())
-    return { ...entry, kind: "link", hash: hashOf(await readlink(dir.at(name))) };
-  if (!found.isFile()) return { ...entry, kind: "other" };
-  // Before the node writes a deployment's files, it knows all versions that matter. A file with none of
-  // their sizes differs from them all, and needs no hash. A scan for a report (with `hashes`) always needs
-  // one, because the client compares it with a version that the node has not seen yet.
-  const hasKnownSize = versions.some(({ bytes }) => bytes === entry.bytes);
-  if (!hasKnownSize && hashes === undefined) return { ...entry, kind: "file" };
-  const read = (): Promise<string | null> =>
-    dir.read(name, FILES_MAX_BYTES, async content => {
-      const sum = createHash("sha256");
-      for await (const chunk of content) sum.update(chunk);
-      return sum.digest("hex");
-    });
-  return { ...entry, kind: "file", hash: (await (hashes?.of(found, read) ?? read())) ?? "" };
+interface ScannedFile {
+  readonly path: string;
+  readonly found: FileState;
+  readonly entry: FileEntry;
 }
 
 /**

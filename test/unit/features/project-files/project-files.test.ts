@@ -17,7 +17,9 @@ import { json } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { type Header, pack } from "tar-stream";
 import { silentLogger } from "../../../../src/base/logger.ts";
+import { MIB } from "../../../../src/base/units.ts";
 import { DockerEngine } from "../../../../src/engine/docker-engine.ts";
+import { FEW_FILES } from "../../../../src/features/project-files/host/file-batch.ts";
 import {
   manifestPathOf,
   packManifest,
@@ -269,6 +271,33 @@ t.test("a volume is filled at the start, and follows the project", async t => {
     ["a", "turns"].map(name => lstatSync(join(data, name)).mode & 0o777),
     [0o700, 0o700],
   );
+});
+
+t.test("many files arrive and change as few do", async t => {
+  const { dir, data, deploy, imageOf, mount } = await aNode(t);
+  const many = (text: string): Record<string, string | null> =>
+    Object.fromEntries(
+      Array.from({ length: FEW_FILES + 1 }).flatMap((_, i) => [
+        [`d${i}`, null],
+        [`d${i}/f`, i === 0 ? text.repeat(2 * MIB + 1) : `${text}${i}`],
+      ]),
+    );
+  const link: Entry = { name: "files/link", type: "symlink", linkname: "d1/f" };
+  const first = imageOf([...tree(many("a")), link], true);
+  t.strictSame(contentOf(await mount(first)), { ...many("a"), link: null });
+  // The stage of a fill that has crashed.
+  mkdirSync(`${data}.swarmd-files.tmp/0/old`, { recursive: true });
+  await deploy(first, "web");
+  t.strictSame(contentOf(data), { ...many("a"), link: null });
+  t.equal(readlinkSync(join(data, "link")), "d1/f");
+  t.match(lstatSync(join(data, "d7/f")), { mode: 0o100644, ...(isRoot && { uid: 33, gid: 44 }) });
+
+  writeFileSync(join(data, "d1/f"), "c1");
+  t.match(await deploy(imageOf(tree(many("b")), true)), /container's version of d1\/f, not/);
+  t.strictSame(contentOf(data), { ...many("b"), "d1/f": "c1" });
+  await deploy(tree({}));
+  t.strictSame(contentOf(data), { d1: null, "d1/f": "c1" });
+  t.notOk(readdirSync(join(dir, "volume")).some(name => name.endsWith(".tmp")));
 });
 
 t.test("what a container wrote stays, and the task says so", async t => {
