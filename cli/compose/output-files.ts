@@ -14,22 +14,23 @@ import {
   rmdir,
 } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
-import type { Readable } from "node:stream";
+import { Readable } from "node:stream";
 import { orMissing } from "../../src/base/errors.ts";
 import type { FileEntry } from "../../src/model/node/file-entry.ts";
 import { MANIFEST } from "../../src/model/project-files/fill-manifest.ts";
 import { type FileTree, isInAny, SINGLE_FILE } from "../../src/model/project-files/fill-plan.ts";
 import { renamed } from "../container/archive.ts";
 import { unpack } from "../container/unpack.ts";
+import { changedOutput } from "./changed-output.ts";
 
 /** Brings what a command has written in its copy of a path to the path itself. */
 
 const STAGE_PREFIX = ".swarmd-run-";
 const STAGED = "output";
 const PERMISSIONS = 0o777;
-/** This program must read and move what it has unpacked. */
-const [OWN_FILE, OWN_DIRECTORY] = [0o400, 0o700];
 const EXECUTABLE = 0o111;
+/** Syncs that overlap share their waits for the disk. Node.js has four threads for them. */
+const AT_ONCE = { concurrency: 4 };
 
 export interface SentPath {
   readonly path: string;
@@ -59,42 +60,49 @@ export async function takeOutput(
   const suffix = `.run-${basename(stage.path).slice(STAGE_PREFIX.length)}`;
   const beside: [string, string][] = [];
   const seen = new Set<string>();
+  const changedDirectories = new Set([dirname(stage.path)]);
   const take = async (path: string, from: string, to: string): Promise<void> => {
     if (path === MANIFEST || isInAny(covered, path)) return;
     seen.add(path);
-    const [before, after] = [contentOfSent(sent.get(path)), await contentAt(from)];
+    const [before, here] = [contentOfSent(sent.get(path)), await contentAt(to)];
+    const after = await contentAt(from, { isCompared: before !== "" || here !== "" });
     if (after !== DIRECTORY && after === before) return;
-    const here = await contentAt(to);
     const isFree = to.includes(suffix) || here === after || (here === before && here !== DIRECTORY);
     // The user has removed a directory, which comes back only with something new in it.
     const isRemoved = here !== DIRECTORY && before === DIRECTORY && after === DIRECTORY;
     const place = isFree || (isRemoved && here === "") ? to : to + suffix;
+    if (here !== after) changedDirectories.add(dirname(place));
     if (after !== DIRECTORY) {
       if (here !== after) await replace(from, place);
     } else {
       if (here !== DIRECTORY) await makeDirectory(from, place);
       for (const name of await readdir(from))
         await take(posix.join(path, name), join(from, name), join(place, name));
-      await sync(place);
-      if (isRemoved && (await readdir(place)).length === 0) return rmdir(place);
+      if (isRemoved && (await readdir(place)).length === 0) {
+        changedDirectories.delete(place);
+        return rmdir(place);
+      }
     }
     if (place !== to) beside.push([to, place]);
   };
-  await unpack(await openArchive(), stage.path, header => withOwnRights(renamed(STAGED)(header)));
-  if (isFile) await take(SINGLE_FILE, join(stage.path, STAGED, SINGLE_FILE), root);
-  else
+  const { archive, unchanged } = changedOutput(await openArchive(), sent);
+  await unpack(archive, stage.path, renamed(STAGED));
+  // The cluster's copy is removed next, so the files must be on the disk.
+  const staged = await readdir(stage.path, { recursive: true, withFileTypes: true });
+  await syncAll(staged.flatMap(one => (one.isFile() ? join(one.parentPath, one.name) : [])));
+  if (isFile) {
+    if (!unchanged.has(SINGLE_FILE))
+      await take(SINGLE_FILE, join(stage.path, STAGED, SINGLE_FILE), root);
+  } else
     for (const name of await readdir(join(stage.path, STAGED)))
       await take(name, join(stage.path, STAGED, name), join(root, name));
-  await sync(dirname(stage.path));
+  await syncAll(changedDirectories);
   const deleted = [...sent].flatMap(([path, { kind }]) =>
-    kind === "directory" || seen.has(path) || isInAny(covered, path) ? [] : path,
+    kind === "directory" || seen.has(path) || unchanged.has(path) || isInAny(covered, path)
+      ? []
+      : path,
   );
   return { beside, deleted };
-}
-
-function withOwnRights<H extends { readonly type?: string; readonly mode?: number }>(header: H): H {
-  const mode = (header.mode ?? 0) | (header.type === "directory" ? OWN_DIRECTORY : OWN_FILE);
-  return { ...header, mode };
 }
 
 const DIRECTORY = "directory ";
@@ -104,11 +112,13 @@ function contentOfSent(entry: Pick<FileEntry, "kind" | "hash"> | undefined): str
   return entry === undefined ? "" : `${entry.kind} ${entry.hash}`;
 }
 
-async function contentAt(path: string): Promise<string> {
+/** A file that is compared with nothing needs no hash. */
+async function contentAt(path: string, { isCompared = true } = {}): Promise<string> {
   const found = await orMissing(lstat(path));
   if (found === null) return "";
   if (found.isDirectory()) return DIRECTORY;
   const hash = createHash("sha256");
+  if (found.isFile() && !isCompared) return "file ";
   if (found.isSymbolicLink()) return `link ${hash.update(await readlink(path)).digest("hex")}`;
   if (!found.isFile()) return "other ";
   for await (const chunk of createReadStream(path)) hash.update(chunk);
@@ -121,10 +131,8 @@ async function makeDirectory(like: string, path: string): Promise<void> {
   await mkdir(path, { mode: (await lstat(like)).mode & PERMISSIONS });
 }
 
-/** The cluster's copy is removed next, so the file must be on the disk. */
 async function replace(from: string, to: string): Promise<void> {
   const [next, old] = [await lstat(from), await orMissing(lstat(to))];
-  if (next.isFile()) await sync(from);
   if (next.isFile() && old?.isFile()) await keepAccess(from, next, old);
   await rename(from, to);
 }
@@ -135,7 +143,9 @@ async function keepAccess(path: string, next: Stats, old: Stats): Promise<void> 
   if (process.getuid?.() === 0) await lchown(path, old.uid, old.gid);
 }
 
-async function sync(path: string): Promise<void> {
-  await using handle = await open(path, "r");
-  await handle.sync();
+function syncAll(paths: Iterable<string>): Promise<void> {
+  return Readable.from(paths).forEach(async path => {
+    await using handle = await open(path, "r");
+    await handle.sync();
+  }, AT_ONCE);
 }

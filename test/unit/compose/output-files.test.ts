@@ -81,6 +81,20 @@ t.test("nothing is written through a link", async t => {
   t.strictSame(readdirSync(join(root, "elsewhere")), []);
 });
 
+t.test("a new hard link to an unchanged file arrives, and that file is left alone", async t => {
+  const { root, files, take } = await aRun(t, { command: "ln a 0; ln a z; ln a sub/y" });
+  const { ino } = statSync(join(root, "io/b"));
+  t.strictSame(await take(), { beside: [], deleted: [] });
+  t.strictSame(files(), ["0=1", "a=1", "b=1", "sub/c=1", "sub/y=1", "z=1"]);
+  t.equal(statSync(join(root, "io/b")).ino, ino);
+});
+
+t.test("an unchanged single file stays", async t => {
+  const { files, take } = await aRun(t, { mounted: "io/a", command: ":", meanwhile: "echo 3 > a" });
+  t.strictSame(await take(), { beside: [], deleted: [] });
+  t.strictSame(files(), ["a=3", "b=1", "sub/c=1"]);
+});
+
 t.test("a single file is replaced", async t => {
   const { root, take } = await aRun(t, { mounted: "io/a", command: "echo 2 > a" });
   t.strictSame(await take(), { beside: [], deleted: [] });
