@@ -19,7 +19,13 @@ import { CliError } from "../errors.ts";
 import { gzipped } from "../layers/compress.ts";
 import type { FileSource } from "./core/sources.ts";
 import { hasDatabaseName } from "./databases.ts";
-import { contentOf, LocalDataError, type PathContent, type PathEntry } from "./path-content.ts";
+import {
+  contentOf,
+  type ListPath,
+  LocalDataError,
+  type PathContent,
+  type PathEntry,
+} from "./path-content.ts";
 
 const EPOCH = new Date(0);
 const BLANK: PathContent = {
@@ -53,10 +59,11 @@ export async function packFiles(
   source: FileSource,
   projectDirectory: string,
   architecture: string,
+  list: ListPath = contentOf,
 ): Promise<FilesImage> {
   const { path, shown, covered, fills } = source;
   const read = (purpose: "read" | "follow"): PathContent =>
-    fills?.isBlank ? BLANK : contentOf(path, projectDirectory, covered, purpose);
+    fills?.isBlank ? BLANK : list(path, projectDirectory, covered, purpose);
   let content: PathContent;
   try {
     content = read(fills === undefined ? "read" : "follow");

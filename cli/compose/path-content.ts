@@ -51,6 +51,8 @@ export interface PathContent {
   readonly gitFailure?: string | undefined;
 }
 
+export type ListPath = typeof contentOf;
+
 /** The path cannot be sent. The message completes a sentence about it. */
 export class LocalDataError extends Error {}
 
@@ -64,14 +66,10 @@ export function inspectPath(
   projectDirectory: string,
   covered: readonly string[] = [],
   purpose: Purpose = "read",
+  list: ListPath = contentOf,
 ): PathFacts {
   try {
-    const { root, entries, databases, gitFailure } = contentOf(
-      path,
-      projectDirectory,
-      covered,
-      purpose,
-    );
+    const { root, entries, databases, gitFailure } = list(path, projectDirectory, covered, purpose);
     const [own, ...below] = entries;
     if (own === undefined) return { is: "missing" };
     if (own.kind === "file") return fileFacts(root, own.bytes, purpose);
@@ -101,11 +99,25 @@ export function inspectPath(
 }
 
 /** Looks at each path once, because a project is translated several times. */
-export function cachedInspector(directory: string): InspectPath {
+export function cachedInspector(directory: string, list?: ListPath): InspectPath {
   const known = new Map<string, PathFacts>();
   return (path, covered = [], purpose = "read") => {
     const key = JSON.stringify([path, covered, purpose]);
-    return known.getOrInsertComputed(key, () => inspectPath(path, directory, covered, purpose));
+    return known.getOrInsertComputed(key, () =>
+      inspectPath(path, directory, covered, purpose, list),
+    );
+  };
+}
+
+/** Lists each path of one project once, so that it is packed as it was inspected. */
+export function cachedLister(): ListPath {
+  const known = new Map<string, PathContent>();
+  return (path, directory, covered, purpose) => {
+    const keyOf = (use: Purpose): string => JSON.stringify([path, covered, use]);
+    // A path that is accepted as new has the same content for the other purposes of a volume.
+    const asNew = purpose === "read" ? undefined : known.get(keyOf("new"));
+    const list = (): PathContent => contentOf(path, directory, covered, purpose);
+    return asNew ?? known.getOrInsertComputed(keyOf(purpose), list);
   };
 }
 

@@ -40,6 +40,7 @@ import type {
 import { type FilesImage, packFiles } from "./files-image.ts";
 import type { UsedImage } from "./find-base.ts";
 import { statusOf } from "./open.ts";
+import type { ListPath } from "./path-content.ts";
 import { sendImage } from "./send-image.ts";
 
 const SENDS_AT_ONCE = 3;
@@ -62,6 +63,7 @@ export interface PrepareOptions {
   readonly showsCachedBuilds?: boolean;
   readonly noBuild: boolean;
   readonly keepsImages?: boolean;
+  readonly list?: ListPath;
   readonly onPacked?: (files: FilesImage) => void;
   /** What the files change in their volume, for the plan. */
   readonly changesOf?: (
@@ -179,8 +181,8 @@ class Preparation {
   }
 
   async files(source: FileSource): Promise<Prepared> {
-    const { directory, changesOf } = this.#options;
-    const packed = await packFiles(source, directory, this.#architecture);
+    const { directory, changesOf, list } = this.#options;
+    const packed = await packFiles(source, directory, this.#architecture, list);
     this.#options.onPacked?.(packed);
     const { image, bytes, leftOut, keys, databases, labels, archive } = packed;
     const ready = { image, platforms: [], volumes: [], labels };

@@ -22,7 +22,7 @@ import { fillChanges } from "./core/volume-changes.ts";
 import type { WithheldFiles } from "./core/withheld-files.ts";
 import { refuseMissingSubmodules } from "./git-facts.ts";
 import { statusOf } from "./open.ts";
-import { cachedInspector } from "./path-content.ts";
+import { cachedInspector, cachedLister } from "./path-content.ts";
 import { prepareSources } from "./prepare-sources.ts";
 import { PathVolumes } from "./remember.ts";
 
@@ -71,7 +71,8 @@ export async function prepare(
     deployedImages,
     seen: seenOf([...removedSpecs, ...deployed], services),
   };
-  const inspect = cachedInspector(project.directory);
+  const list = cachedLister();
+  const inspect = cachedInspector(project.directory, list);
   const volumes = new PathVolumes(context, project);
   const memory = { ...(await volumes.memory(deployed)), keepsFiles: flags.keepsFiles === true };
   const sources = sourcesOf(project, inspect, flags.pull, memory);
@@ -93,6 +94,7 @@ export async function prepare(
     stack: project.name,
     directory: project.directory,
     environment: process.env,
+    list,
     held,
     authOf: image => authOf(context, image),
     quiet: flags.quiet === true,
