@@ -1,9 +1,14 @@
-import { errorMessage, isSwarmError, orNull, SwarmError } from "../base/errors.ts";
+import { readdir } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { errorMessage, isSwarmError, orMissing, orNull, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { DockerEngine } from "../engine/docker-engine.ts";
 import type { ImageAnswer } from "./content.ts";
 import { isHold } from "./holds.ts";
-import { layersOf, truncatedFile } from "./layer-files.ts";
+import { DRIVER, layersOf, truncatedFile } from "./layer-files.ts";
+
+/** Tells by a layer's folder whether the Engine has created it after some moment. */
+type IsNew = (dir: string) => boolean;
 
 /**
  * Finds and removes images whose files a power cut has truncated. The Engine does not notice that, and
@@ -18,6 +23,28 @@ export class DamagedCopies {
   constructor(engine: DockerEngine, logger: Logger) {
     this.#engine = engine;
     this.#logger = logger;
+  }
+
+  /** Call this as a load begins, and pass the result to `trust`. If it is late, fewer layers are new. */
+  async layersFromNow(signal: AbortSignal): Promise<IsNew> {
+    const { Driver, DockerRootDir } = await this.#engine.docker(signal).info();
+    if (Driver !== DRIVER) return () => false;
+    const folder = join(DockerRootDir, DRIVER);
+    const names = await orMissing(readdir(folder), ["ENOENT", "EACCES"]);
+    if (names === null) return () => false;
+    const old = new Set(names);
+    return dir => dirname(dirname(dir)) === folder && !old.has(basename(dirname(dir)));
+  }
+
+  /**
+   * Spares a loaded image's new layers the examination, because they have seen no power cut. The layers
+   * from `againFrom` on that the Engine has reused are examined anew.
+   */
+  trust(found: ImageAnswer, isNew: IsNew, againFrom = Number.POSITIVE_INFINITY): void {
+    for (const [i, { dir }] of (layersOf(found)?.layers ?? []).entries()) {
+      if (isNew(dir)) this.#examined.add(dir);
+      else if (i >= againFrom) this.#examined.delete(dir);
+    }
   }
 
   /** Describes the image's damage, or returns null. Layers from `againFrom` on are examined anew. */

@@ -17,7 +17,7 @@ import type { ImageAnswer } from "./content.ts";
  * Docker has used these files since 1.10: `imagedb/content/sha256/ID` is the configuration, and
  * `layerdb/sha256/CHAIN/tar-split.json.gz` has the archive of a layer without the content of files.
  */
-const DRIVER = "overlay2";
+export const DRIVER = "overlay2";
 
 /** The `type` of the lines that hold raw bytes of the archive. The other lines stand for files. */
 const BYTES = 2;

@@ -484,11 +484,16 @@ export class ImageStore {
     signal: AbortSignal,
     skip = 0,
   ): Promise<readonly LoadMessage[]> {
-    const messages = await this.#images.load(archive, signal);
+    const [isNew, messages] = await Promise.all([
+      this.damaged.layersFromNow(signal),
+      this.#images.load(archive, signal),
+    ]);
     for (const name of loadedNames(messages)) {
       const found = await this.#images.inspect(name, signal);
-      const damage = found && (await this.damaged.damageOf(found, skip));
-      if (found === null || damage === null) continue;
+      if (found === null) continue;
+      this.damaged.trust(found, isNew, skip);
+      const damage = await this.damaged.damageOf(found);
+      if (damage === null) continue;
       await this.damaged.remove(found, signal);
       throw damagedImage(name, damage);
     }
@@ -533,7 +538,11 @@ export class ImageStore {
 
   /** Loads an image of the cluster. Throws `data_loss` if the archive has another one. */
   async load(image: string, archive: EngineBody, signal: AbortSignal): Promise<void> {
-    for (const message of await this.#images.load(archive, signal)) {
+    const [isNew, messages] = await Promise.all([
+      this.damaged.layersFromNow(signal),
+      this.#images.load(archive, signal),
+    ]);
+    for (const message of messages) {
       const failure = loadFailure(message);
       if (failure === null) continue;
       // With `errorDetail`, the Engine has refused the archive.
@@ -542,7 +551,8 @@ export class ImageStore {
       await this.release(nameOnNode(image), signal);
       throw new SwarmError("unavailable", failure);
     }
-    if ((await this.findAny(image, signal)) !== null) return;
+    const found = await this.findAny(image, signal);
+    if (found !== null) return this.damaged.trust(found, isNew);
     await this.release(nameOnNode(image), signal);
     throw new SwarmError("data_loss", `a manager sent a different image than ${givenName(image)}`);
   }

@@ -5,9 +5,14 @@ import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { pack } from "tar-stream";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import type { ImageAnswer } from "../../../src/images/content.ts";
+import { DamagedCopies } from "../../../src/images/damaged-copies.ts";
 import { filesOfImage, layersOf, truncatedFile } from "../../../src/images/layer-files.ts";
 import { exactly } from "../../support/exactly.ts";
+import { FakeEngine } from "../../support/fake-engine.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { writtenArchive } from "../../support/written-archive.ts";
 
 const BLOCK_BYTES = 512;
@@ -159,4 +164,24 @@ t.test("files that a power cut has truncated are found", async t => {
   const paths = ["l0/link", "l1/diff/many/2/100", "l2/diff/last/file"];
   for (const path of paths) writeFileSync(join(root, "overlay2", path), "");
   t.match(await Promise.all(layers.map(truncatedFile)), exactly(paths));
+});
+
+t.test("after a load, only the layers that the Engine has reused are examined", async t => {
+  const root = t.testdir();
+  const fake = new FakeEngine();
+  await fake.start();
+  t.teardown(() => fake.close());
+  fake.json("GET /info", { Driver: "overlay2", DockerRootDir: root });
+  const engine = new DockerEngine(fake, { clock: new VirtualClock() });
+  const damaged = new DamagedCopies(engine, silentLogger);
+  await imageIn(root, [{ a: "old" }]);
+  const isNew = await damaged.layersFromNow(new AbortController().signal);
+  const image = await imageIn(root, [{ a: "old" }, { b: "new" }]);
+  const damageAfter = (truncated: string): Promise<string | null> => {
+    writeFileSync(join(root, "overlay2", truncated), "");
+    damaged.trust(image, isNew, 0);
+    return damaged.damageOf(image);
+  };
+  t.equal(await damageAfter("l1/diff/b"), null);
+  t.match(await damageAfter("l0/diff/a"), "l0/diff/a is too short");
 });
