@@ -123,3 +123,13 @@ t.test("crashes on a copy that the service has left are not a loop", async t => 
   t.equal((await shop.report())?.loopedAtMs, undefined);
   t.match(await shop.pass(300).report(), { condition: "crash-loop" }, "but later crashes are");
 });
+
+t.test("a container that lacks assets gives a warning", async t => {
+  const shop = new Shop();
+  await shop.up({ web: { replicas: 2, labels: { "swarmd.assets": "/typo" } } });
+  t.equal((await shop.pass().report())?.warning, undefined);
+  const err = "/typo gets no earlier assets: the image has no such directory";
+  for (const { id, status } of shop.store.view.table("tasks").unordered())
+    shop.store.put({ op: "patch", table: "tasks", id, fields: { status: { ...status, err } } });
+  t.hasStrict(await shop.report(), { condition: "working", warning: `shop_web: ${err}` });
+});

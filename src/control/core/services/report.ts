@@ -7,6 +7,7 @@ import { isOutdated, precedesRestart } from "../../../model/service/restarts.ts"
 import { sameTasks } from "../../../model/service/spec-equality.ts";
 import { findDependency } from "../../../model/service/start-order.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
+import { isServing } from "../../../model/state/serving.ts";
 import { compareByAge } from "../../../model/state/task-age.ts";
 import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
 import { overdueUpdateText, updateText } from "../../../model/state/update-text.ts";
@@ -49,10 +50,19 @@ export function reportOf(view: StateView, service: Service, nowMs: number): Serv
     ...(update?.state.startsWith("rollback") && {
       rollback: { startedAtMs: update.startedAtMs, text: updateText(update.message) },
     }),
+    ...assetWarningOf(view, service),
     ...(shortage?.isLoss === false && { warning: `${spec.Name} runs nowhere: ${shortage.text}` }),
     ...(verdict.condition === "monitoring" && isProven(view, service, nowMs) && { isProven: true }),
     ...failedHookOf(view, service),
   };
+}
+
+/** A container serves without the assets that its host could not copy, so only its note tells of them. */
+function assetWarningOf(view: StateView, { id, spec }: Service): Pick<ServiceReport, "warning"> {
+  if (readService(spec).assets.length === 0) return {};
+  const noted = view.tasksOfService(id).filter(task => task.status.err && isServing(view, task));
+  const notes = [...new Set(noted.map(({ status }) => status.err))];
+  return notes.length === 0 ? {} : { warning: `${spec.Name}: ${notes.join("; ")}` };
 }
 
 function failedHookOf(view: StateView, service: Service): Pick<ServiceReport, "failedHook"> {

@@ -44,9 +44,10 @@ export const REPORT_OPERATIONS = {
       role: "view",
       on: ofAnyProject,
       show: (asked, reports) =>
-        reports.map(({ text, rollback, failedHook, ...rest }) => ({
+        reports.map(({ text, rollback, failedHook, warning, ...rest }) => ({
           ...rest,
           text: shownText(asked, text),
+          ...(warning && { warning: shownText(asked, warning) }),
           ...(failedHook && {
             failedHook: { ...failedHook, text: shownText(asked, failedHook.text) },
           }),
