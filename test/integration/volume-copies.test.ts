@@ -95,8 +95,8 @@ function world(t: Test, root = t.testdir()) {
     stopped.abort();
     for (const socket of sockets) socket.destroy();
   });
-  const startCopy = async (flushedAtMs: number | null): Promise<string> => {
-    const job = { id: `job${ids++}`, name: "data" };
+  const startCopy = async (flushedAtMs: number | null, usesJournal = true): Promise<string> => {
+    const job = { id: `job${ids++}`, name: "data", usesJournal };
     const from = {
       nodeId: "a",
       job: { ...job, action: "send", isLast: flushedAtMs === null, unused: { names: ["data"] } },
@@ -108,7 +108,7 @@ function world(t: Test, root = t.testdir()) {
     await b.host.answers["relay-volume"]({ kind: "relay-volume", from, to }, signal);
     return job.id;
   };
-  const copy = async (flushedAtMs: number | null) => b.end(await startCopy(flushedAtMs));
+  const copy = async (...round: Parameters<typeof startCopy>) => b.end(await startCopy(...round));
   const install = (needsEmpty = false) =>
     b.run({
       action: "install",
@@ -332,7 +332,8 @@ t.test("a copy that was not flushed is compared again", { skip }, async t => {
   const path = process.env["PATH"];
   writeFileSync(join(root, "bin/sync"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
   process.env["PATH"] = `${join(root, "bin")}:${path}`;
-  const first = await copy(Date.now()).finally(() => {
+  // With a journal, the flush of the sender would fail first.
+  const first = await copy(Date.now(), false).finally(() => {
     process.env["PATH"] = path;
   });
   t.match(first, { state: "failed", error: /sync/ });

@@ -12,7 +12,7 @@ import {
 } from "../../model/node/volume-work.ts";
 import { WITH_FILE_LIST } from "../../model/previous-release/requests.ts";
 import { hostnameOf } from "../../model/state/rows.ts";
-import { isSupported, runsOlder } from "../../model/state/versions.ts";
+import { isSupported, runsAtLeast, runsOlder } from "../../model/state/versions.ts";
 import type { StateView } from "../../model/state/view.ts";
 import type { VolumeMove } from "../../model/state/volume-rows.ts";
 import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
@@ -123,7 +123,11 @@ export class NodeJobs {
     signal: AbortSignal,
   ): Promise<{ readonly bytes: number; readonly sinceMs: number | undefined }> {
     const { ids, view } = this.#deps;
-    const job = { id: ids.newId(), name, ...WITH_FILE_LIST };
+    const usesJournal = [move.fromId, move.toId].every(id => {
+      const node = view.table("nodes").get(id);
+      return node !== undefined && runsAtLeast(node, "0.9");
+    });
+    const job = { id: ids.newId(), name, usesJournal, ...WITH_FILE_LIST };
     const isLast = flushedAtMs === null;
     // In the last round, the source proves that no container has used any of these volumes since `sinceMs`.
     const unused = { names: move.names, ...(sinceMs !== undefined && { sinceMs }) };

@@ -79,7 +79,12 @@ export const decodeVolumeReport = json.object({
  * A job that sends or receives a volume's data through a tunnel. A stage is identified by `stageId` and
  * the volume's name. With `isLast`, this is the final copy, and no container may be running on the volume.
  */
-export type CopyJob = { readonly id: string; readonly name: string } & (
+export type CopyJob = {
+  readonly id: string;
+  readonly name: string;
+  /** Set in both jobs of a move's round if both nodes can shorten the last round with a journal. */
+  readonly usesJournal?: boolean;
+} & (
   | { readonly action: "send"; readonly isLast: false }
   | {
       readonly action: "send";

@@ -7,19 +7,21 @@ import {
   isDiskFull,
   isSwarmError,
   orMissing,
+  orNull,
   SwarmError,
 } from "../../../base/errors.ts";
 import type { EngineVolume } from "../../../engine/volumes.ts";
 import { LeftOutError } from "../../../model/node/volume-work.ts";
 import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
-import { flush } from "../../../system/files/durable.ts";
 import { copyManifest } from "../../project-files/host/manifest-place.ts";
 import { findDirectory } from "../../volumes/host/directories.ts";
 import type { DirectoryOptions } from "../../volumes/host/directory-restore.ts";
+import { listAndFlush } from "../../volumes/host/file-list.ts";
 import { type Engine, folderOf, isEmptyFolder } from "../../volumes/host/folders.ts";
 import { bytesOf, needRoom } from "../../volumes/host/measure.ts";
-import { outputOf, runProgram, WITH_DAEMON } from "../../volumes/host/programs.ts";
-import { copyFolder, finishCopy, prepareNextRound } from "../../volumes/host/rsync.ts";
+import { PausedCopy } from "../../volumes/host/paused-copy.ts";
+import { runProgram } from "../../volumes/host/programs.ts";
+import { CLONE, copyFolder, prepareNextRound } from "../../volumes/host/rsync.ts";
 import { removeVolume } from "../../volumes/host/trash.ts";
 import type { JointPart } from "./joint-part.ts";
 import { type PauseDeps, whilePaused } from "./pause.ts";
@@ -29,8 +31,8 @@ import { type PauseDeps, whilePaused } from "./pause.ts";
  * it is on the same file system (docs/design/bucket.md).
  *
  * It is made in two rounds: most files are copied while the containers run, and what has changed since is
- * copied while they are paused. It stays, so that the next backup copies only changes. A file system with
- * reflinks needs just one round, which makes a *clone* during the pause.
+ * copied while they are paused. It stays, so that the next backup copies only changes. On a file system with
+ * reflinks it is a *clone*, which shares its blocks with the volume and is made anew each time.
  */
 
 /**
@@ -56,9 +58,8 @@ interface ShadowCopy {
   readonly to: string;
   /** Identifies the source. It changes when the volume gets another directory, and with each boot. */
   readonly origin: string;
-  /** Whether the copy is a reflink clone, which shares blocks. Nothing is then copied before the pause. */
-  readonly isClone: boolean;
-  readonly flushedAtMs: number;
+  /** Null if no pause follows, so that the copy is finished. */
+  readonly rest: PausedCopy | null;
 }
 
 /** Copies of several volumes that were taken at the same time. */
@@ -184,15 +185,20 @@ export class ShadowCopies {
     const { clock } = this.#deps;
     const shadowCopies: ShadowCopy[] = [];
     let atMs = clock.nowMs();
-    for (const name of names) shadowCopies.push(await this.#prepare(name, limitMs > 0, signal));
+    await using started = new AsyncDisposableStack();
+    for (const name of names) {
+      const shadowCopy = await this.#prepare(name, limitMs > 0, signal);
+      started.use(shadowCopy.rest);
+      shadowCopies.push(shadowCopy);
+    }
     await part?.ready(signal);
     const copyRest = async (inner: AbortSignal): Promise<void> => {
       atMs = clock.nowMs();
       await pooled?.take(inner);
-      for (const { from, to, isClone, flushedAtMs } of shadowCopies) {
-        if (isClone) await outputOf([...WITH_DAEMON, ...CLONE, `${from}/.`, to], inner);
-        else await finishCopy({ from, to, runDir: this.#runDir }, flushedAtMs, inner);
-      }
+      await PausedCopy.finish(
+        shadowCopies.flatMap(({ rest }) => rest ?? []),
+        inner,
+      );
     };
     const finish = (inner: AbortSignal): Promise<void> =>
       allOf([copyRest(inner), ...(part ? [part.hold(limitMs, inner)] : [])]);
@@ -221,27 +227,26 @@ export class ShadowCopies {
     // A directory may be on another file system than its copy, and a volume in the pool is.
     const isNear = !isDirectory(name) && (await stat(from)).dev === (await stat(to)).dev;
     const isClone = willPause && isNear && (await canClone(dirname(to), signal));
-    if (isClone) {
-      this.#cloned.add(name);
-      await outputOf(["find", to, "-mindepth", "1", "-delete"], signal);
-    } else await checkRoom(name, from, to, signal);
+    const copy = { from, to, runDir: this.#runDir };
+    if (isClone) this.#cloned.add(name);
+    else await checkRoom(name, from, to, signal);
     // A file that was being written during the last backup may have changed since without a new mtime. So
     // files from the time of that flush on are compared again. If the last copy had another source, the
     // time 0 has all files compared.
     const [lastOrigin, lastFlushMs] = note.split(" ");
     const unsureSinceMs = lastOrigin === origin ? Number(lastFlushMs) || 0 : 0;
     await prepareNextRound(to, unsureSinceMs, signal);
-    const flushedAtMs = clock.nowMs();
-    await writeFile(notePath, `${origin} ${flushedAtMs}`);
-    await flush(from, signal);
-    const shadowCopy = { from, to, origin, isClone, flushedAtMs };
-    if (isClone) return shadowCopy;
-    // If a pause follows, this first round may fail on any file, because the second round copies it again.
-    // Otherwise this is the only round, and only files that have vanished may be missing.
-    const tolerance = willPause ? "any" : "vanished";
-    await copyFolder({ from, to, runDir: this.#runDir }, tolerance, signal);
-    if (willPause) await prepareNextRound(to, flushedAtMs, signal);
-    return shadowCopy;
+    await writeFile(notePath, `${origin} ${clock.nowMs()}`);
+    if (willPause)
+      return {
+        from,
+        to,
+        origin,
+        rest: await PausedCopy.start({ ...copy, isClone }, clock, signal),
+      };
+    // This is the only round, so only files that have vanished may be missing.
+    await copyFolder(copy, "vanished", signal, listAndFlush(from, signal));
+    return { from, to, origin, rest: null };
   }
 }
 
@@ -251,8 +256,6 @@ function noRoomForCopy(names: readonly string[], cause: unknown): SwarmError {
     "that node (see `docker system df`). Earlier backups are not affected";
   return new SwarmError("resource_exhausted", text, {}, cause);
 }
-
-const CLONE = ["cp", "--archive", "--reflink=always"];
 
 async function originOf(dir: string): Promise<string> {
   const boot = await readFile("/proc/sys/kernel/random/boot_id", "utf8");
@@ -277,8 +280,10 @@ async function checkRoom(
   to: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const [all, copied] = await Promise.all([bytesOf(from, signal), bytesOf(to, signal)]);
-  await needRoom(to, all - copied, `a copy of volume ${name}`);
+  const [all, what] = [await bytesOf(from, signal), `a copy of volume ${name}`];
+  // If all of the volume fits, the walk through the last copy is spared.
+  if ((await orNull(needRoom(to, all, what), "resource_exhausted")) === null)
+    await needRoom(to, all - (await bytesOf(to, signal)), what);
 }
 
 /** Removes all shadow copies, except those of these volumes. */

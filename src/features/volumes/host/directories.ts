@@ -79,7 +79,7 @@ export async function checkInner(name: string, paths: readonly string[]): Promis
   }
 }
 
-async function mountPoints(): Promise<readonly string[]> {
+export async function mountPoints(): Promise<readonly string[]> {
   const lines = (await readFile("/proc/self/mounts", "utf8")).trim().split("\n");
   const unescaped = (_: string, octal: string): string =>
     String.fromCharCode(Number.parseInt(octal, 8));

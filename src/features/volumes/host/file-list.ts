@@ -1,4 +1,4 @@
-import { createWriteStream } from "node:fs";
+import { createReadStream, createWriteStream } from "node:fs";
 import { appendFile, lstat, realpath, rename, rm, utimes } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Duplex, Readable } from "node:stream";
@@ -7,6 +7,8 @@ import { withSignal } from "../../../base/async.ts";
 import { errnoOf, SwarmError } from "../../../base/errors.ts";
 import { MIB, MS_PER_S } from "../../../base/units.ts";
 import { readExactly } from "../../../rpc/tunnel/stream.ts";
+import { flush } from "../../../system/files/durable.ts";
+import { type InodeKey, keyOf } from "./file-events.ts";
 import { onlyFilesVanished } from "./folders.ts";
 import { failureOf, outputOf, recordsOf, runProgram } from "./programs.ts";
 
@@ -16,13 +18,25 @@ import { failureOf, outputOf, recordsOf, runProgram } from "./programs.ts";
  * because they may be long.
  */
 
-/** Inode, ctime, mtime, size, blocks and path. */
-const FORMAT = "%i %C@ %T@ %s %b %P\\0";
-/** A file's record as `comm` prints it: with a tab if it is in the second list only. */
-const RECORD = /^(\t?)\S+ \S+ (\S+) (\d+) (\d+) (.+)$/s;
+/**
+ * A regular file has its inode, ctime, mtime, size, blocks and path. Other entries are listed for their
+ * inodes, and have their type in place of the ctime: a directory with its mode. A comma adds the number of
+ * hard links.
+ */
+const PRINT_RECORD = [
+  ...["-type", "d", "-printf", "%i d%m 0 0 0 %P/\\0", "-o"],
+  ...["!", "-type", "f", "-printf", "%i %y,%n 0 0 0 %P\\0", "-o"],
+  ...["-links", "1", "-printf", "%i %C@ %T@ %s %b %P\\0", "-o"],
+  ...["-printf", "%i %C@,%n %T@ %s %b %P\\0"],
+];
+const RECORD = /^(\d+) ([^ ,]+)(?:,(\d+))? (\S+) (\d+) (\d+) (.+)$/s;
 const COPIED_LIST = "copied-files";
 const PRESENT_LIST = "present-files";
-const BLOCK_BYTES = 512;
+/** The paths of files that were copied after the list of copied files was made. */
+const LATER_LIST = "later-files";
+/** The note of a move's live round (move-rounds.ts). */
+export const ROUND_NOTE = "last-round";
+export const BLOCK_BYTES = 512;
 /** A bogus mtime that makes rsync compare a file's content. Not 0 or 1, which reproducible builds use. */
 export const LOST_TIME_S = 7_654_321;
 /** In a stream, each part of a list is prefixed with its length. An empty part ends the list. */
@@ -32,11 +46,48 @@ const PART_BYTES_MAX = 16 * MIB;
 /** Passes the list of a source to `read`. Rejects if it is incomplete. */
 export type ListSource = (read: (list: AsyncIterable<Buffer>) => Promise<void>) => Promise<void>;
 
-export interface ChangedFile {
-  /** The path has one character for each byte, because a name need not be UTF-8. */
+export interface Listed {
+  readonly inode: InodeKey;
+  /**
+   * Such as `/a/b`, and empty for the listed directory itself. It has one character for each byte, because
+   * a name need not be UTF-8.
+   */
   readonly path: string;
-  readonly size: number;
+  readonly type: "file" | "directory" | "other";
+  /** The ctime of a file in seconds, or `d` and the mode of a directory. */
+  readonly stamp: string;
+  readonly isLinked: boolean;
   readonly modifiedAtMs: number;
+  readonly size: number;
+  readonly holes: number;
+}
+
+export function listedIn(record: string): Listed {
+  const [, inode = "", stamp = "", links = "1", time, size, blocks, path] =
+    RECORD.exec(record) ?? [];
+  if (path === undefined) throw new SwarmError("internal", "a list of files is damaged");
+  const isDirectory = path.endsWith("/");
+  const type = /^[a-z]/i.test(stamp) ? "other" : "file";
+  return {
+    inode: keyOf(BigInt(inode)),
+    path: path === "/" ? "" : `/${isDirectory ? path.slice(0, -1) : path}`,
+    type: isDirectory ? "directory" : type,
+    stamp,
+    isLinked: links !== "1",
+    modifiedAtMs: Number(time) * MS_PER_S,
+    size: Number(size),
+    holes: Math.max(0, Number(size) - Number(blocks) * BLOCK_BYTES),
+  };
+}
+
+/** The path of an entry below `dir`, for a system call. */
+export function pathIn(dir: string, path: string): Buffer {
+  return Buffer.concat([Buffer.from(dir), Buffer.from(path, "latin1")]);
+}
+
+/** The paths as programs read them: each ends with a zero byte. */
+export function pathList(paths: readonly string[]): Buffer {
+  return Buffer.from(paths.map(path => `${path}\0`).join(""), "latin1");
 }
 
 /** The bytes in holes (sparse regions) of the changed files. */
@@ -49,8 +100,20 @@ export interface Holes {
 /** Lists the files in a directory. With `isLive`, files that vanish meanwhile are tolerated. */
 export function listOfFolder(dir: string, isLive: boolean, signal: AbortSignal): ListSource {
   return async read => {
-    const end = await runProgram(["find", dir, "-type", "f", "-printf", FORMAT], { signal, read });
+    const end = await runProgram(["find", dir, "-depth", ...PRINT_RECORD], { signal, read });
     if (end.code !== 0 && !(isLive && onlyFilesVanished(end))) throw failureOf("find", end);
+  };
+}
+
+/**
+ * Lists a directory to which programs write, and then flushes it. The first write through mapped memory
+ * after a flush sets the ctime. So a file that still has its listed ctime has not changed since the flush,
+ * whatever the clock has done.
+ */
+export function listAndFlush(dir: string, signal: AbortSignal): ListSource {
+  return async read => {
+    await listOfFolder(dir, /* isLive */ true, signal)(read);
+    await flush(dir, signal);
   };
 }
 
@@ -118,18 +181,17 @@ export class FileLists {
   }
 
   /** Visits the files that are new, or were changed in any way. */
-  async visitChanges(visit: (file: ChangedFile) => Promise<void> | void): Promise<Holes> {
+  async visitChanges(visit: (file: Listed) => Promise<void> | void): Promise<Holes> {
     // By path: the bytes in holes, at the last copy and now.
     const before = new Map<string, number>();
     const now = new Map<string, number>();
     await this.#compare("-3", async output => {
       for await (const record of recordsOf(output)) {
-        const [, isPresent, time, size, blocks, path] = RECORD.exec(record) ?? [];
-        if (path === undefined) throw new SwarmError("internal", "a list of files is damaged");
-        const holes = Number(size) - Number(blocks) * BLOCK_BYTES;
-        if (holes > 0) (isPresent ? now : before).set(path, holes);
-        if (isPresent)
-          await visit({ path, size: Number(size), modifiedAtMs: Number(time) * MS_PER_S });
+        // `comm` prints a tab before the records of its second list.
+        const isPresent = record.startsWith("\t");
+        const file = listedIn(record.trimStart());
+        if (file.holes > 0) (isPresent ? now : before).set(file.path, file.holes);
+        if (isPresent && file.type === "file") await visit(file);
       }
     });
     let all = 0;
@@ -147,7 +209,12 @@ export class FileLists {
    * `accept`.
    */
   async markChanges(): Promise<Holes> {
-    const holes = await this.visitChanges(file => this.#invalidateMtime(file));
+    const holes = await this.visitChanges(({ path, size }) => this.#invalidateMtime(path, size));
+    // Their records prove nothing: a directory may have been swapped for the time of their copy.
+    const later = join(dirname(this.#copy), LATER_LIST);
+    await appendFile(later, "");
+    for await (const path of recordsOf(createReadStream(later))) await this.#invalidateMtime(path);
+    await rm(later);
     const same = `${this.#copied}.new`;
     await this.#compare("-12", output => pipeline(output, createWriteStream(same)));
     await rename(same, this.#copied);
@@ -171,12 +238,12 @@ export class FileLists {
     if (end.code !== 0) throw failureOf("comm", end);
   }
 
-  async #invalidateMtime({ path, size }: ChangedFile): Promise<void> {
-    const file = Buffer.concat([Buffer.from(`${this.#copy}/`), Buffer.from(path, "latin1")]);
+  async #invalidateMtime(path: string, size?: number): Promise<void> {
+    const file = pathIn(this.#copy, path);
     try {
       const found = await lstat(file);
       // rsync notices another type or size by itself.
-      if (!found.isFile() || found.size !== size) return;
+      if (!found.isFile() || found.size !== (size ?? found.size)) return;
       // Touch the file only if no part of its path is a symbolic link. The copy may still have a link where
       // the source now has a directory, and that link may lead to any file of the host.
       if (file.equals(await realpath(file, "buffer"))) await utimes(file, found.atime, LOST_TIME_S);
@@ -186,10 +253,15 @@ export class FileLists {
   }
 }
 
-const NOT_IN_COPY: readonly string[] = ["ENOENT", "ENOTDIR", "ELOOP"];
+export const NOT_IN_COPY = ["ENOENT", "ENOTDIR", "ELOOP"];
+
+/** Must precede a copy of single files, so that the next `markChanges` includes them. */
+export async function noteLaterFiles(copy: string, paths: readonly string[]): Promise<void> {
+  await appendFile(join(dirname(copy), LATER_LIST), pathList(paths));
+}
 
 /** Removes the lists of a copy that gets no further round. */
 export async function removeLists(copy: string): Promise<void> {
-  for (const name of [COPIED_LIST, PRESENT_LIST])
+  for (const name of [COPIED_LIST, PRESENT_LIST, LATER_LIST, ROUND_NOTE])
     await rm(join(dirname(copy), name), { force: true });
 }

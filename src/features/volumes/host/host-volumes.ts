@@ -42,8 +42,9 @@ import { checkUnused, type Engine, folderOf } from "./folders.ts";
 import { type JobOrder, Jobs } from "./jobs.ts";
 import { writeMarks } from "./marks.ts";
 import { VolumeMeter } from "./measure.ts";
+import { receiveRound, SentJournals, sendRound } from "./move-rounds.ts";
 import { detachWhenFree } from "./removal.ts";
-import { receiveFolder, sendFolder, type Transfer } from "./rsync.ts";
+import { sendFolder, type Transfer } from "./rsync.ts";
 import { Stages } from "./stages.ts";
 import { DiskStamp } from "./stamp.ts";
 import { exportFolder, importFolder } from "./tar.ts";
@@ -120,6 +121,7 @@ export class HostVolumes {
   readonly #deps: HostVolumesDeps;
   readonly #jobs: Jobs;
   readonly #stages: Stages;
+  readonly #journals: SentJournals;
   readonly #directories: DirectoryRestore;
   readonly #stopped = new AbortController();
 
@@ -128,6 +130,7 @@ export class HostVolumes {
     this.#deps = deps;
     this.#jobs = new Jobs(deps.clock);
     this.#stages = new Stages(deps.engine);
+    this.#journals = new SentJournals(deps.clock);
     this.#directories = new DirectoryRestore(options, deps);
     const meter = new VolumeMeter({ ...deps, signal: this.#stopped.signal });
     const stamp = new DiskStamp(deps);
@@ -180,6 +183,7 @@ export class HostVolumes {
     } finally {
       this.#stopped.abort(signal.reason);
       await this.#jobs.close();
+      await this.#journals[Symbol.asyncDispose]();
     }
   }
 
@@ -276,8 +280,8 @@ export class HostVolumes {
   }
 
   async #send(job: Extract<StreamJob, { action: "send" }>, transfer: Transfer): Promise<void> {
-    const send = (): Promise<void> =>
-      sendFolder(transfer, { isLive: !job.isLast }, this.#options.runDir);
+    const round = { isLive: !job.isLast, journals: job.usesJournal ? this.#journals : null };
+    const send = (): Promise<void> => sendRound(transfer, round, this.#options.runDir);
     if (!job.isLast) return send();
     // A copy takes several rounds of rsync. The last one counts only if no container uses the volumes from
     // its start to its end, which `check` proves from the Engine's events.
@@ -341,7 +345,7 @@ export class HostVolumes {
           .createStage(stageId, name, pooled, signal)
           .catch((error: unknown) => this.#warnOfPool(error, signal));
       const dir = await this.#stages.open(stageId, name, signal);
-      await receiveFolder({ dir, stream, signal }, flushedAtMs);
+      await receiveRound({ dir, stream, signal }, job);
       // Only the last round, which has no `flushedAtMs`, completes the stage.
       if (flushedAtMs !== null) return;
     } else {

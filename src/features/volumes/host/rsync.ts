@@ -1,12 +1,21 @@
 import { constants } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Duplex } from "node:stream";
+import type { Duplex, Writable } from "node:stream";
 import { MIB } from "../../../base/units.ts";
 import { joinStreams } from "../../../rpc/tunnel/stream.ts";
 import { flush } from "../../../system/files/durable.ts";
 import { loopbackPair } from "../../../system/sockets/loopback-pair.ts";
-import { FileLists, LOST_TIME_S, listOfFolder, listOfStream, sendList } from "./file-list.ts";
+import { type Changes, clearChanges, isEmpty } from "./changes.ts";
+import {
+  FileLists,
+  type ListSource,
+  LOST_TIME_S,
+  listOfFolder,
+  listOfStream,
+  pathList,
+  sendList,
+} from "./file-list.ts";
 import { isEmptyFolder } from "./folders.ts";
 import { failureOf, outputOf, type ProgramOptions, runProgram, WITH_DAEMON } from "./programs.ts";
 
@@ -38,12 +47,13 @@ const CONNECT = "exec 4<&0 2>/dev/null; cat <&4 >&3 & cat <&3; kill $!";
 const COPY_FLAGS = [
   "-aHAX",
   "--numeric-ids",
-  "--delete",
   "--inplace",
   "--no-whole-file",
   // By default, rsync misses a second write within the same second.
   "--modify-window=-1",
 ];
+
+export const CLONE = ["cp", "--archive", "--reflink=always"];
 
 /**
  * The exit codes of rsync that each mode tolerates: files vanished (24), or changed while being read
@@ -56,7 +66,7 @@ type Tolerance = keyof typeof TOLERATED_CODES;
 const HOLE_BYTES_MIN = MIB;
 
 /** Some file systems round the time of a write down by up to this much. */
-const COARSE_TIME_MS = 2_000;
+export const COARSE_TIME_MS = 2_000;
 
 export interface Transfer {
   readonly dir: string;
@@ -78,13 +88,22 @@ async function writeSenderConfig(runDir: string): Promise<string> {
   return config;
 }
 
-/** Serves the directory, read-only, to the other end of the stream. Errors of rsync are reported there. */
+/** Sends the list of the directory's files, and then serves it. */
 export async function sendFolder(
-  { dir, stream, signal }: Transfer,
-  { isLive }: { readonly isLive: boolean },
+  transfer: Transfer,
+  { isLive, list }: { readonly isLive: boolean; readonly list?: ListSource | undefined },
   runDir: string,
 ): Promise<void> {
-  await sendList(listOfFolder(dir, isLive, signal), stream, signal);
+  const { dir, stream, signal } = transfer;
+  await sendList(list ?? listOfFolder(dir, isLive, signal), stream, signal);
+  await serveFolder(transfer, runDir);
+}
+
+/** Serves the directory, read-only, to the other end of the stream. Errors of rsync are reported there. */
+export async function serveFolder(
+  { dir, stream, signal }: Transfer,
+  runDir: string,
+): Promise<void> {
   const config = await writeSenderConfig(runDir);
   // Give rsync a TCP socket as stdin. Otherwise rsync 3.5.1 serves the directory to everybody on port 873.
   const { near, far } = await loopbackPair(signal);
@@ -95,43 +114,96 @@ export async function sendFolder(
   );
 }
 
-/**
- * Makes the directory equal to the sender's, and flushes it to disk.
- *
- * @param flushedAtMs - when the source was flushed. Null if nothing can be writing to the source.
- */
+/** Makes the directory equal to the sender's, and flushes it to disk. Returns what `copyFolder` does. */
 export async function receiveFolder(
   { dir, stream, signal }: Transfer,
-  flushedAtMs: number | null,
-): Promise<void> {
-  const isLive = flushedAtMs !== null;
-  const tolerance = isLive ? "any" : "none";
-  const options = { stream, signal, env: { RSYNC_CONNECT_PROG: CONNECT } };
+  { isLive }: { readonly isLive: boolean },
+): Promise<boolean> {
   const lists = await FileLists.of(dir, listOfStream(stream, signal), signal);
-  await update(dir, lists, tolerance, options);
-  if (isLive) await prepareNextRound(dir, flushedAtMs, signal);
+  const isWhole = await update(dir, lists, isLive ? "any" : "none", remoteSender(stream, signal));
   await flush(dir, signal);
   // Accept only after the flush: a power cut could leave files with the right size and time, but no data.
   await lists.accept();
+  return isWhole;
+}
+
+/** As `copyChanges`, from a sender that serves its directory. Flushes the copy. */
+export async function receiveChanges(
+  { dir, stream, signal }: Transfer,
+  changes: Changes,
+): Promise<void> {
+  if (isEmpty(changes)) return;
+  const addedHoles = await clearChanges(dir, changes, { keepsFiles: true }, signal);
+  await fetchChanges(dir, changes, addedHoles, remoteSender(stream, signal));
+  await flush(dir, signal);
+}
+
+function remoteSender(stream: Duplex, signal: AbortSignal): ProgramOptions {
+  return { stream, signal, env: { RSYNC_CONNECT_PROG: CONNECT } };
 }
 
 /** Two folders of this host. */
-interface LocalCopy {
+export interface LocalCopy {
   readonly from: string;
   readonly to: string;
   readonly runDir: string;
 }
 
-/** Makes `to` equal to `from` while programs may be writing. `tolerance` says which errors are ignored. */
+/**
+ * Makes `to` equal to `from` while programs may be writing. `tolerance` says which errors are ignored.
+ * Returns whether the copy is *whole*: rsync has failed on no file that still exists.
+ */
 export async function copyFolder(
   copy: LocalCopy,
   tolerance: Tolerance,
   signal: AbortSignal,
-): Promise<void> {
-  const isLive = true;
-  const lists = await FileLists.of(copy.to, listOfFolder(copy.from, isLive, signal), signal);
-  await update(copy.to, lists, tolerance, { signal, env: await localSender(copy) });
+  list: ListSource = listOfFolder(copy.from, /* isLive */ true, signal),
+): Promise<boolean> {
+  const lists = await FileLists.of(copy.to, list, signal);
+  const isWhole = await update(copy.to, lists, tolerance, { signal, env: await localSender(copy) });
   await lists.accept();
+  return isWhole;
+}
+
+/** Makes a whole copy equal to `from` again, to which nothing writes. No other entries are read. */
+export async function copyChanges(
+  copy: LocalCopy,
+  changes: Changes,
+  { isClone }: { readonly isClone: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  if (isEmpty(changes)) return;
+  const addedHoles = await clearChanges(copy.to, changes, { keepsFiles: !isClone }, signal);
+  if (isClone) {
+    // rsync then finds these files equal, and does the rest.
+    const list = pathList(changes.files.map(({ path }) => `.${path}`));
+    const command = [...WITH_DAEMON, "xargs", "-0r", ...CLONE, "--parents", "-t", copy.to];
+    const write = async (input: Writable): Promise<void> => void input.write(list);
+    const end = await runProgram(command, { signal, cwd: copy.from, write });
+    if (end.code !== 0) throw failureOf("cp", end);
+  }
+  await fetchChanges(copy.to, changes, addedHoles, { signal, env: await localSender(copy) });
+}
+
+async function fetchChanges(
+  dir: string,
+  { files, others }: Changes,
+  addedHoles: number,
+  options: ProgramOptions,
+): Promise<void> {
+  // With `./` in front of the paths, rsync also copies the attributes of the top directory.
+  const list = pathList([...others, ...files.map(({ path }) => path)].map(path => `.${path}`));
+  const isSparse = addedHoles >= HOLE_BYTES_MIN;
+  await fetchInto(
+    dir,
+    { tolerance: "none", isSparse, scope: ["--files-from=-", "--from0"] },
+    {
+      ...options,
+      // Otherwise rsync compares each file that it gets with each path in the list.
+      env: { ...options.env, RSYNC_OLD_ARGS: "1" },
+      write: async input => void input.write(list),
+    },
+  );
 }
 
 /**
@@ -202,7 +274,7 @@ async function update(
   lists: FileLists,
   tolerance: Tolerance,
   options: ProgramOptions,
-): Promise<void> {
+): Promise<boolean> {
   let isSparse = true;
   if (await isEmptyFolder(dir)) await lists.forget();
   else {
@@ -211,19 +283,28 @@ async function update(
     // added holes justify it. Holes that the copy already has are kept without it, except around changes.
     isSparse = (tolerance === "none" ? added : all) >= HOLE_BYTES_MIN;
   }
-  await fetchInto(dir, { tolerance, isSparse }, options);
+  return fetchInto(dir, { tolerance, isSparse }, options);
 }
 
+interface Fetch {
+  readonly tolerance: Tolerance;
+  readonly isSparse: boolean;
+  /** The flags that say which entries are copied. By default all are, and others are deleted. */
+  readonly scope?: readonly string[];
+}
+
+/** Returns whether the copy is whole. */
 async function fetchInto(
   dir: string,
-  { tolerance, isSparse }: { readonly tolerance: Tolerance; readonly isSparse: boolean },
+  { tolerance, isSparse, scope = ["--delete"] }: Fetch,
   options: ProgramOptions,
-): Promise<void> {
-  const flags = isSparse ? [...COPY_FLAGS, "--sparse"] : COPY_FLAGS;
+): Promise<boolean> {
+  const flags = [...COPY_FLAGS, ...scope, ...(isSparse ? ["--sparse"] : [])];
   const command = [...WITH_DAEMON, "rsync", ...flags, "rsync://source/volume/", `${dir}/`];
   const end = await runProgram(command, options);
   const isTolerated = TOLERATED_CODES[tolerance].some(code => code === end.code);
   if (end.code !== 0 && !isTolerated) throw failureOf("rsync", end);
+  return end.code === 0 || TOLERATED_CODES.vanished.some(code => code === end.code);
 }
 
 /**

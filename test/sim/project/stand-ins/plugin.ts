@@ -32,8 +32,13 @@ const STAND_INS: Readonly<Record<string, StandIn>> = {
   "src/features/volumes/host/survey.ts": { by: "programs", names: "surveyFolder" },
   "src/features/volumes/host/rsync.ts": {
     by: "programs",
-    names: "copyFolder, copyFolder as finishCopy, receiveFolder, sendFolder",
+    names: "copyFolder, copyFolder as finishCopy, sendFolder",
   },
+  "src/features/volumes/host/move-rounds.ts": {
+    by: "programs",
+    names: "receiveRound, sendFolder as sendRound",
+  },
+  "src/features/volumes/host/journal.ts": { by: "programs", names: "Journal" },
   "src/features/backups/files/open.ts": { by: "restic", names: "openFiles" },
   "src/features/backups/restic.ts": { by: "restic", names: "Restic" },
   "src/orchestrator/due-times.ts": { by: "due-times", names: "newDueTimesReader" },

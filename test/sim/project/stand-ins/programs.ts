@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { SwarmError } from "../../../../src/base/errors.ts";
+import type * as rounds from "../../../../src/features/volumes/host/move-rounds.ts";
 import type * as programs from "../../../../src/features/volumes/host/programs.ts";
 import type * as rsync from "../../../../src/features/volumes/host/rsync.ts";
 import type { Survey } from "../../../../src/features/volumes/host/survey.ts";
@@ -42,12 +43,18 @@ export const runProgram: typeof programs.runProgram = async command =>
     ? { code: 1, stdout: "", stderr: "not supported" }
     : { code: 0, stdout: run(command), stderr: "" };
 
-export const copyFolder: typeof rsync.copyFolder = async ({ from, to }, _, signal) => {
+export const copyFolder: typeof rsync.copyFolder = async ({ from, to }, _, signal, list) => {
+  // The lists that callers bring end with a flush.
+  if (list) await flush(from, signal);
   const machine = machineOf(from);
   const records = machine.volumes.recordsIn(from);
   await machine.spend(COPY_MS, signal);
   machine.volumes.fill(to, records);
+  return true;
 };
+
+/** As on a file system that reports no changes. */
+export const Journal = { start: async (): Promise<null> => null };
 
 export const sendFolder: typeof rsync.sendFolder = async ({ dir, stream, signal }) => {
   const tunnel = Tunnel.of(stream);
@@ -55,9 +62,9 @@ export const sendFolder: typeof rsync.sendFolder = async ({ dir, stream, signal 
   while (tunnel.isOpen) await machineOf(dir).spend(1_000, signal);
 };
 
-export const receiveFolder: typeof rsync.receiveFolder = async (
+export const receiveRound: typeof rounds.receiveRound = async (
   { dir, stream, signal },
-  flushedAtMs,
+  { flushedAtMs },
 ) => {
   const [machine, tunnel] = [machineOf(dir), Tunnel.of(stream)];
   do {

@@ -102,6 +102,25 @@ t.test("a node of a distant release is asked nothing, and the move says why", as
   t.match(move(), { phase: "failed", message: /n2.* runs an older swarmd/ });
 });
 
+for (const [oldNodes, usesJournal] of [
+  [["n3"], true],
+  [["n1"], false],
+  [["n2"], false],
+] as const) {
+  t.test(`both ends of a move agree on its journal, with 0.8 on ${oldNodes}`, async t => {
+    const { sim, finish } = aStoppedMove(t);
+    setVersion(sim.store, "0.8.0", ...oldNodes);
+    const jobs: StreamJob[] = [];
+    await finish((_, question) => {
+      if (question.kind === "relay-volume") jobs.push(question.from.job, question.to.job);
+    });
+    t.strictSame(
+      jobs.map(job => "usesJournal" in job && job.usesJournal),
+      [usesJournal, usesJournal],
+    );
+  });
+}
+
 t.test("the last copies are repeated together if the source saw a container", async t => {
   const { move, finish } = aStoppedMove(t, ["data", "wal"]);
   const sent: Extract<StreamJob, { action: "send" }>[] = [];
