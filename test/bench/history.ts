@@ -1,14 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, statSync, utimesSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { randomInt, SeededRng } from "../../src/base/rng.ts";
 import { MB, MS_PER_DAY, MS_PER_MINUTE } from "../../src/base/units.ts";
-import type { Measured } from "../../src/model/node/figures.ts";
-import { HistoryHost } from "../support/history-host.ts";
+import { busyFigures, HistoryHost } from "../support/history-host.ts";
 import { loadNow } from "./cluster/machine.ts";
 
 /** One host records in virtual time. All services run on it, and each has a site with visitors in each minute. */
@@ -27,16 +25,6 @@ function heapMb(): number {
   return process.memoryUsage().heapUsed / MB;
 }
 
-/** Gives the new files the virtual time, by which they expire. Returns the size of all. */
-function dateFiles(dir: string, nowMs: number): number {
-  const paths = readdirSync(dir, { recursive: true, encoding: "utf8" }).map(name =>
-    join(dir, name),
-  );
-  for (const path of paths)
-    if (statSync(path).mtimeMs > nowMs) utimesSync(path, nowMs / 1_000, nowMs / 1_000);
-  return paths.reduce((sum, path) => sum + statSync(path).blocks * 512, 0);
-}
-
 /** The CPU time of one minute's record from the real sources. The proxy needs ports of its own. */
 function minuteMs(services: number, dir: string): number {
   const namespaces = ["--net", "--mount-proc", "--pid", "--fork", "--kill-child"];
@@ -46,34 +34,13 @@ function minuteMs(services: number, dir: string): number {
 }
 
 async function measure(services: number, days: number, dir: string): Promise<string> {
-  const rng = new SeededRng(1);
-  const names = Array.from({ length: services }, (_, i) => `project${i}_web`);
-  const sites = names.map(owner => ({ name: `${owner}.example.com`, owner }));
-  const upTo = (most: number): number => randomInt(rng, most);
-  const figures = (): Measured[] => [
-    ...names.map(
-      (name): Measured => ({
-        kind: "service",
-        name,
-        owner: name,
-        values: [upTo(300) / 10, 200 + upTo(90)],
-      }),
-    ),
-    ...sites.map(
-      ({ name, owner }): Measured => ({
-        kind: "site",
-        name,
-        owner,
-        values: [900, 2, 90, 450].map(upTo),
-      }),
-    ),
-  ];
+  const figures = busyFigures(services);
   const beforeMb = heapMb();
   const host = new HistoryHost(dir);
   let mostBytes = 0;
   for (let quarter = 0; quarter < 4 * days; quarter += 1) {
     await host.pass(360, figures);
-    mostBytes = Math.max(mostBytes, dateFiles(dir, host.clock.nowMs()));
+    mostBytes = Math.max(mostBytes, host.dateFiles());
   }
   const memoryMb = heapMb() - beforeMb;
   const sinceMs = performance.now();

@@ -11,6 +11,13 @@ const BENCHES: Readonly<Record<BenchName, { readonly what: string; load(): Promi
       process.exitCode = await benchCompare(process.argv.slice(3));
     },
   },
+  sizes: {
+    what: "each feature at a usual size and at ten times that, beside the plain tool ([--write])",
+    load: async () => {
+      const { benchSizes } = await import("./sizes.ts");
+      process.exitCode = await benchSizes(process.argv.slice(3));
+    },
+  },
   undo: {
     what: "three hosts: rollback --data ([--peer]: restic and docker compose too)",
     load: async () => {

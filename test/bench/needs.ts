@@ -5,6 +5,7 @@ import { labBlockers } from "../lab/preflight.ts";
 import { programsUnavailable } from "../lab/programs.ts";
 import { browserUnavailable } from "../support/browser-path.ts";
 import { s3Unavailable } from "../support/s3-server.ts";
+import { DOCKER_COMPOSE } from "../twin/twin.ts";
 
 const LAB: readonly Need[] = [() => labBlockers().join(" ") || null, programs(["curl", "git"])];
 const IMAGES = [...LAB, programsUnavailable];
@@ -19,6 +20,8 @@ const COMPOSE = programs(
   [process.env["DOCKER_COMPOSE"] ?? "docker-compose"],
   "set DOCKER_COMPOSE to the path of Docker Compose 2",
 );
+const NEWEST_COMPOSE: Need = () => DOCKER_COMPOSE.whyMissing || null;
+const TIME = programs(["/usr/bin/time"], "apt-get install time");
 const SSHD = programs(["/usr/sbin/sshd", "socat"], "apt-get install openssh-server socat");
 const VISITORS = programs(
   ["unbound", "named", "firefox-esr"],
@@ -49,6 +52,7 @@ export function benchNeeds(args: string[]) {
     raft: [],
     releases: [...IMAGES, PROXY, programs(["restic", "rsync"]), ...(peer ? [COMPOSE] : [])],
     restarts: LAB,
+    sizes: [...LAB, programs(["restic", "rsync"]), TIME, NEWEST_COMPOSE, browserUnavailable],
     standby: [...IMAGES, STANDBY],
     undo: [...IMAGES, PROXY, STANDBY, programs(["restic"]), ...(peer ? [COMPOSE] : [])],
     visitor: [...IMAGES, PROXY, STANDBY, VISITORS, browserUnavailable],

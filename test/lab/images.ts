@@ -72,26 +72,38 @@ export async function writeImages(
   files: readonly TarEntry[] = [],
 ): Promise<void> {
   const entries = new Map([...(await rootFiles()), ...files].map(entry => [entry.path, entry]));
-  const layer = tar([...entries.values()]);
-  const layerDigest = sha256(layer);
+  await writeFile(file, archiveOf(images, [tar([...entries.values()])]));
+}
+
+/** The same for an image that has further layers. */
+export async function writeLayeredImage(
+  file: string,
+  image: ImageSpec,
+  layers: readonly Buffer[],
+): Promise<void> {
+  await writeFile(file, archiveOf([image], [tar(await rootFiles()), ...layers]));
+}
+
+function archiveOf(images: readonly ImageSpec[], layers: readonly Buffer[]): Buffer {
+  const digests = layers.map(sha256);
+  const files = layers.map((layer, i) => plainFile(`layer${i || ""}.tar`, layer));
   const configs = images.map(image => {
-    const content = Buffer.from(JSON.stringify(imageConfig(image, layerDigest)));
+    const content = Buffer.from(JSON.stringify(imageConfig(image, digests)));
     return { tag: image.tag, path: `${sha256(content)}.json`, content };
   });
   const manifest = configs.map(config => ({
     Config: config.path,
     RepoTags: [config.tag],
-    Layers: ["layer.tar"],
+    Layers: files.map(({ path }) => path),
   }));
-  const archive = tar([
-    plainFile("layer.tar", layer),
+  return tar([
+    ...files,
     ...configs.map(config => plainFile(config.path, config.content)),
     plainFile("manifest.json", Buffer.from(JSON.stringify(manifest))),
   ]);
-  await writeFile(file, archive);
 }
 
-function imageConfig(image: ImageSpec, layerDigest: string): object {
+function imageConfig(image: ImageSpec, layerDigests: readonly string[]): object {
   return {
     architecture: GO_ARCHITECTURES[process.arch] ?? process.arch,
     os: "linux",
@@ -101,8 +113,11 @@ function imageConfig(image: ImageSpec, layerDigest: string): object {
       Cmd: image.cmd,
       ...(image.port === undefined ? {} : { ExposedPorts: { [`${image.port}/tcp`]: {} } }),
     },
-    history: [{ created: "2024-01-01T00:00:00Z", created_by: "swarmd lab" }],
-    rootfs: { type: "layers", diff_ids: [`sha256:${layerDigest}`] },
+    history: layerDigests.map(() => ({
+      created: "2024-01-01T00:00:00Z",
+      created_by: "swarmd lab",
+    })),
+    rootfs: { type: "layers", diff_ids: layerDigests.map(digest => `sha256:${digest}`) },
   };
 }
 

@@ -1,4 +1,7 @@
+import { readdirSync, statSync, utimesSync } from "node:fs";
+import { join } from "node:path";
 import { silentLogger } from "../../src/base/logger.ts";
+import { randomInt, SeededRng } from "../../src/base/rng.ts";
 import { MS_PER_MINUTE } from "../../src/base/units.ts";
 import { seriesOf, stepsOf } from "../../src/features/status/history/core/series.ts";
 import { NodeHistory } from "../../src/features/status/history/node-history.ts";
@@ -10,6 +13,32 @@ import { never } from "./control-calls.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 export const HISTORY_START_MS = 1_700_006_400_000;
+
+/** Makes up the figures of a minute. Each service has a site with visitors. */
+export function busyFigures(services: number): () => readonly Measured[] {
+  const rng = new SeededRng(1);
+  const names = Array.from({ length: services }, (_, i) => `project${i}_web`);
+  const sites = names.map(owner => ({ name: `${owner}.example.com`, owner }));
+  const upTo = (most: number): number => randomInt(rng, most);
+  return (): Measured[] => [
+    ...names.map(
+      (name): Measured => ({
+        kind: "service",
+        name,
+        owner: name,
+        values: [upTo(300) / 10, 200 + upTo(90)],
+      }),
+    ),
+    ...sites.map(
+      ({ name, owner }): Measured => ({
+        kind: "site",
+        name,
+        owner,
+        values: [900, 2, 90, 450].map(upTo),
+      }),
+    ),
+  ];
+}
 
 /** The history of one host on a real disk, with the figures that a test gives it. */
 export class HistoryHost {
@@ -42,6 +71,16 @@ export class HistoryHost {
       if (minute % 20 === 0) await this.history.flushed();
     }
     await this.history.flushed();
+  }
+
+  /** Gives the new files the virtual time, by which they are found and expire. Returns the size of all. */
+  dateFiles(): number {
+    const nowMs = this.clock.nowMs();
+    const names = readdirSync(this.#dir, { recursive: true, encoding: "utf8" });
+    const paths = names.map(name => join(this.#dir, name));
+    for (const path of paths)
+      if (statSync(path).mtimeMs > nowMs) utimesSync(path, nowMs / 1_000, nowMs / 1_000);
+    return paths.reduce((sum, path) => sum + statSync(path).blocks * 512, 0);
   }
 
   /** Carries the answers as a session does, with its limit. */

@@ -39,7 +39,7 @@ export async function measureDaemonMemory(cluster: Cluster, recorder: Recorder):
 }
 
 /** A process that has exited, but was not reaped yet, has no such fields. */
-function fieldMb(text: string, field: string): number {
+export function fieldMb(text: string, field: string): number {
   const [, kib = 0] = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(text) ?? [];
   return (Number(kib) * KIB) / MB;
 }

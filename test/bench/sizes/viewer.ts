@@ -1,0 +1,56 @@
+import { spawn } from "node:child_process";
+import { createInterface } from "node:readline";
+import type { BrowserContext } from "playwright-core";
+import { MB, MS_PER_S } from "../../../src/base/units.ts";
+import type { LabHost } from "../../lab/lab.ts";
+import { launchBrowser } from "../../support/page-browser.ts";
+import type { Cost, Scene } from "./scene.ts";
+import type { Visit } from "./subject.ts";
+
+const PAGE_LIMIT_MS = 120_000;
+
+/** `swarmd ui` on this machine's loopback, and a browser that has shown it before. */
+export class Viewer implements AsyncDisposable {
+  readonly #host: LabHost;
+  readonly #started = new AsyncDisposableStack();
+  #ready: Promise<{ readonly browser: BrowserContext; readonly origin: string }> | undefined;
+
+  constructor(host: LabHost) {
+    this.#host = host;
+  }
+
+  /** The time from the request for the page until the end of the visit, and the page's heap then. */
+  async timed(visit: Visit, scene: Scene): Promise<Cost> {
+    const { browser, origin } = await (this.#ready ??= this.#start());
+    await using page = await browser.newPage();
+    let startMs = Number.NaN;
+    const open = async (route: string) => {
+      startMs = performance.now();
+      await page.goto(`${origin}/${route}`, { waitUntil: "commit" });
+      return page;
+    };
+    await visit(open, scene);
+    await page.evaluate("new Promise(drawn => requestAnimationFrame(() => setTimeout(drawn)))");
+    const seconds = (performance.now() - startMs) / MS_PER_S;
+    const session = await browser.newCDPSession(page);
+    return { seconds, memoryMb: (await session.send("Runtime.getHeapUsage")).totalSize / MB };
+  }
+
+  async #start(): Promise<{ readonly browser: BrowserContext; readonly origin: string }> {
+    const args = ["-H", `unix://${this.#host.socketPath}`, "ui", "--port", "0"];
+    const server = this.#started.use(spawn("swarmd", args, { env: this.#host.loginEnv() }));
+    const browser = await this.#started.use(await launchBrowser()).newContext();
+    browser.setDefaultTimeout(PAGE_LIMIT_MS);
+    for await (const address of createInterface({ input: server.stdout })) {
+      await using page = await browser.newPage();
+      await page.goto(address);
+      await page.waitForSelector(".map");
+      return { browser, origin: new URL(address).origin };
+    }
+    throw new Error("swarmd ui has printed no address");
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#started.disposeAsync();
+  }
+}
