@@ -21,7 +21,8 @@ export class Viewer implements AsyncDisposable {
 
   /** The time from the request for the page until the end of the visit, and the page's heap then. */
   async timed(visit: Visit, scene: Scene): Promise<Cost> {
-    const { browser, origin } = await (this.#ready ??= this.#start());
+    this.#ready ??= this.#start();
+    const { browser, origin } = await this.#ready;
     await using page = await browser.newPage();
     let startMs = Number.NaN;
     const open = async (route: string) => {

@@ -156,14 +156,14 @@ const HISTORY: Subject = {
     },
     {
       work: "web UI: the charts of a day",
-      visit: async (open, { size }) => charts(await open("#/"), size, "5m"),
+      visit: async (open, { size }) => charts(await open("#/"), size, "5 min"),
     },
     {
       work: "web UI: the charts of a week",
       visit: async (open, { size }) => {
         const page = await open("#/");
         await page.click(".history button >> text=Week");
-        await charts(page, size, "30m");
+        await charts(page, size, "30 min");
       },
     },
   ],
