@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import type { ApiService } from "../../cli/types.ts";
 import { listed } from "../../src/base/text.ts";
 import { MS_PER_DAY, MS_PER_HOUR } from "../../src/base/units.ts";
@@ -48,11 +48,9 @@ export function HistoryPane({ title, subjects, nowMs, children }: Props) {
   const [shown, setShown] = useState(SERIES_SHOWN);
   const answer = useHistory(subjects, lengthMs, nowMs);
   const history = answer.last;
-  const all = history?.series.toSorted((a, b) => rankOf(b) - rankOf(a)) ?? [];
-  const incidents =
-    history?.incidents.filter(incident =>
-      concerns(incident, subjects.kind === "host" ? "" : (subjects.of ?? "")),
-    ) ?? [];
+  // The page is drawn each second, and the history changes once a minute.
+  const all = useMemo(() => ranked(history?.series ?? []), [history]);
+  const incidents = useRelated(history, subjects.kind === "host" ? "" : (subjects.of ?? ""));
   return (
     <>
       <section class="history" aria-label={title}>
@@ -102,6 +100,11 @@ export function HistoryPane({ title, subjects, nowMs, children }: Props) {
   );
 }
 
+function ranked(all: readonly Series[]): readonly Series[] {
+  const withRanks = all.map(series => ({ series, rank: rankOf(series) }));
+  return withRanks.sort((a, b) => b.rank - a.rank).map(({ series }) => series);
+}
+
 /** A service comes before its sites, and a site with errors before a busy one. */
 function rankOf({ kind, figures }: Series): number {
   const total = (name: string): number =>
@@ -114,10 +117,17 @@ function concerns({ owner }: IncidentView, service: string): boolean {
   return owner === "" || service === "" || projectOfOwner(owner) === projectOfOwner(service);
 }
 
+function useRelated(history: History | null, service: string): readonly IncidentView[] {
+  return useMemo(
+    () => history?.incidents.filter(incident => concerns(incident, service)) ?? [],
+    [history, service],
+  );
+}
+
 function Charts({ series, history }: { readonly series: Series; readonly history: History }) {
   const [period, setPeriod] = useState<Period | null>(null);
   const { kind, name, owner } = series;
-  const related = history.incidents.filter(incident => concerns(incident, owner));
+  const related = useRelated(history, owner);
   // A lasting warning, such as that of a single manager, would cover all other marks.
   const marks = related.filter(
     incident =>
@@ -217,7 +227,7 @@ function classOf(episode: Episode): string {
 /** The newest first. */
 function Incidents({ incidents }: { readonly incidents: readonly IncidentView[] }) {
   const [shown, setShown] = useState(INCIDENTS_SHOWN);
-  const episodes = episodesOf(incidents).toReversed();
+  const episodes = useMemo(() => episodesOf(incidents).toReversed(), [incidents]);
   return (
     <ul class="incidents">
       {episodes.slice(0, shown).map(episode => (

@@ -9,6 +9,7 @@ import {
   type FiguresPage,
   type FiguresQuestion,
   type Measured,
+  type Period,
   SUBJECTS_MAX,
   type SubjectRows,
 } from "../../../model/node/figures.ts";
@@ -61,6 +62,8 @@ export class NodeHistory {
   readonly #lines = new LineWriter();
   readonly #unusual = new Unusual();
   readonly #journal: IncidentJournal;
+  /** The incidents of a period whose further pages are awaited, so that each does not read all files again. */
+  #paged: (Period & { readonly all: readonly Incident[] }) | null = null;
 
   constructor(options: NodeHistoryOptions, deps: NodeHistoryDeps) {
     this.#options = options;
@@ -199,17 +202,25 @@ export class NodeHistory {
     { sinceMs, untilMs, skip }: Question<"incidents">,
     signal: AbortSignal,
   ): Promise<IncidentsPage> {
+    const paged = this.#paged;
+    const continues = skip > 0 && paged?.sinceMs === sinceMs && paged.untilMs === untilMs;
+    const all = continues ? paged.all : await this.#incidentsOf({ sinceMs, untilMs }, signal);
+    const hasMore = all.length > skip + INCIDENTS_PAGE;
+    this.#paged = hasMore ? { sinceMs, untilMs, all } : null;
+    return { incidents: all.slice(skip, skip + INCIDENTS_PAGE), hasMore };
+  }
+
+  async #incidentsOf(
+    { sinceMs, untilMs }: Period,
+    signal: AbortSignal,
+  ): Promise<readonly Incident[]> {
     const records: Incident[] = [];
     // Reads to the end of the files, because an incident of the period may have been written after it.
     const noEnd = (): null => null;
     for await (const lines of this.#incidents.read(sinceMs - 2 * REWRITE_MAX_MS, noEnd, signal))
       records.push(...latestRecords(lines.flatMap(line => decodeIncident(line) ?? [])));
-    const all = latestRecords(records).filter(
+    return latestRecords(records).filter(
       incident => incident.atMs <= untilMs && reachMs(incident) >= sinceMs,
     );
-    return {
-      incidents: all.slice(skip, skip + INCIDENTS_PAGE),
-      hasMore: all.length > skip + INCIDENTS_PAGE,
-    };
   }
 }

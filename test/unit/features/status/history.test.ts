@@ -15,7 +15,7 @@ import { episodesOf } from "../../../../src/model/answers/episodes.ts";
 import { type IncidentView, lengthText } from "../../../../src/model/answers/history-views.ts";
 import type { QuestionCarrier } from "../../../../src/model/node/ask.ts";
 import type { Measured, Values } from "../../../../src/model/node/figures.ts";
-import type { Incident } from "../../../../src/model/node/incidents.ts";
+import { INCIDENTS_PAGE, type Incident } from "../../../../src/model/node/incidents.ts";
 import { plural } from "../../../../src/model/text/amounts.ts";
 import { never } from "../../../support/control-calls.ts";
 import { eventually } from "../../../support/eventually.ts";
@@ -227,6 +227,38 @@ t.test("a host records its own outage when it is back", async t => {
   t.match(await eventually(find, { what: "the record" }), { atMs, untilMs: host.clock.nowMs() });
   await Promise.allSettled([running, end.abort()]);
 });
+
+t.test(
+  "the pages of incidents come from one reading, and the next question reads again",
+  async t => {
+    const host = new HistoryHost(t.testdir());
+    const { answers } = host.history;
+    const keep = (...topics: string[]) => {
+      const common = {
+        kind: "task",
+        text: "",
+        detail: "",
+        owner: "",
+        amount: 1,
+        by: "n1",
+      } as const;
+      const times = { atMs: HISTORY_START_MS, untilMs: HISTORY_START_MS, isOpen: false };
+      const incidents = topics.map(topic => ({ ...common, ...times, topic }));
+      return answers["keep-incidents"]({ kind: "keep-incidents", incidents });
+    };
+    const topics = async (skip: number, untilMs = HISTORY_START_MS) => {
+      const page = await answers.incidents({ kind: "incidents", sinceMs: 0, untilMs, skip }, never);
+      return page.incidents.map(({ topic }) => topic);
+    };
+    await keep(...Array.from({ length: INCIDENTS_PAGE }, (_, i) => `${i}`), "last");
+    await topics(0);
+    await keep("late");
+    t.strictSame(await topics(INCIDENTS_PAGE), ["last"]);
+    await topics(0);
+    t.strictSame(await topics(INCIDENTS_PAGE, 1), [], "another period has its own incidents");
+    t.strictSame(await topics(INCIDENTS_PAGE), ["last", "late"]);
+  },
+);
 
 t.test("failovers, long pauses and removals are incidents", async t => {
   const { view } = new ProjectCluster().store;

@@ -2,15 +2,14 @@ import { MS_PER_MINUTE } from "../../../../base/units.ts";
 import { countOf, fieldsOf } from "../../../../model/api/untrusted.ts";
 import {
   decodeSubject,
-  FIGURES,
   type FiguresPage,
   type FiguresQuestion,
   type Measured,
   type Subject,
-  type SubjectKind,
   subjectKey,
   type Values,
 } from "../../../../model/node/figures.ts";
+import { JoinedRow } from "./joined-row.ts";
 
 /**
  * The file format of the history's *figures*: the numbers, such as CPU use, that a node records each
@@ -65,43 +64,11 @@ export function prefixFor({ subjects }: FiguresQuestion): string {
   return subjects === "" ? "" : `["${subjects}"`;
 }
 
-/**
- * Combines rows into one: those of several minutes, or those of several hosts. `FIGURES` says for each
- * figure whether that takes the sum, the mean, the minimum or the maximum. The first element of a row is
- * not a figure, and is left out of the result.
- */
-export function joinRows(
-  kind: SubjectKind,
-  over: "overTime" | "overHosts",
-  rows: readonly Values[],
-): Values {
-  return FIGURES[kind].map(({ [over]: join }, i) => {
-    let sum = 0;
-    let weights = 0;
-    let least = Number.POSITIVE_INFINITY;
-    let most = 0;
-    for (const row of rows) {
-      const value = row[i + 1];
-      if (typeof value !== "number") continue;
-      // `traffic` is a mean that is weighted by the number of requests, which is a site's first figure.
-      const weight = join === "traffic" ? row[1] || 1 : 1;
-      sum += weight * value;
-      weights += weight;
-      least = Math.min(least, value);
-      most = Math.max(most, value);
-    }
-    const joined = { sum, min: least, max: most, mean: sum / weights, traffic: sum / weights }[
-      join
-    ];
-    return weights === 0 ? null : Math.round(10 * joined) / 10;
-  });
-}
-
 interface Collected {
   readonly subject: Subject;
   readonly rows: Values[];
-  /** The rows of the minutes in the current step, the period that one point of a chart covers. */
-  readonly minutes: Values[];
+  /** The minutes of the current step, the period that one point of a chart covers. */
+  readonly minutes: JoinedRow;
 }
 
 /** Reads lines in order, and collects the requested figures until a page is full. */
@@ -152,7 +119,7 @@ export class PageReader {
    */
   #collect(rows: readonly Values[]): void {
     if (!rows.every(row => this.#byNumber.has(row[0]))) return;
-    for (const row of rows) this.#byNumber.get(row[0])?.minutes.push(row);
+    for (const row of rows) this.#byNumber.get(row[0])?.minutes.add(row);
   }
 
   /** Takes the subjects that a line defines, after forgetting those of an earlier run. */
@@ -165,7 +132,11 @@ export class PageReader {
       const subject = decodeSubject(value);
       this.#byNumber.set(Number(number), null);
       if (subject === null || !this.#isWanted(subject)) continue;
-      const fresh = (): Collected => ({ subject, rows: [], minutes: [] });
+      const fresh = (): Collected => ({
+        subject,
+        rows: [],
+        minutes: new JoinedRow(subject.kind, "overTime"),
+      });
       this.#byNumber.set(
         Number(number),
         this.#collected.getOrInsertComputed(subjectKey(subject), fresh),
@@ -181,10 +152,10 @@ export class PageReader {
 
   #endStep(): void {
     for (const { subject, rows, minutes } of this.#collected.values()) {
-      if (minutes.length === 0) continue;
+      if (minutes.isEmpty) continue;
       this.#bytes +=
         ROW_BYTES + (rows.length === 0 ? SUBJECT_BYTES + subjectKey(subject).length : 0);
-      rows.push([this.#step, ...joinRows(subject.kind, "overTime", minutes.splice(0))]);
+      rows.push([this.#step, ...minutes.take()]);
     }
   }
 }

@@ -8,7 +8,7 @@ import {
   type SubjectRows,
   subjectKey,
 } from "../../../../model/node/figures.ts";
-import { joinRows } from "./figure-lines.ts";
+import { JoinedRow } from "./joined-row.ts";
 
 /**
  * Turns the figures that the hosts have recorded, such as CPU use, into series for charts. A chart has one
@@ -55,13 +55,15 @@ export function seriesOf(
       own.flatMap(({ rows }) => rows),
       ([step]) => step,
     );
+    const ofHosts = new JoinedRow(kind, "overHosts");
     const joined = steps.map(step => {
       // A step without rows is idle only if all hosts of the site have counted in it. Otherwise it is a gap.
       const idle =
         kind === "site" && own.every(({ counted }) => counted.has(step))
           ? [[step, ...IDLE_SITE]]
           : [];
-      return joinRows(kind, "overHosts", byStep.get(step) ?? idle);
+      for (const row of byStep.get(step) ?? idle) ofHosts.add(row);
+      return ofHosts.take();
     });
     const figures = FIGURES[kind].map((figure, i) => [
       figure.name,
