@@ -60,6 +60,13 @@ const BENCHES: Readonly<Record<BenchName, { readonly what: string; load(): Promi
       process.exitCode = await benchBackup(process.argv.slice(3));
     },
   },
+  encryption: {
+    what: "a virtual machine: a stream through WireGuard and through ESP, beside plain VXLAN",
+    load: async () => {
+      const { benchEncryption } = await import("./encryption.ts");
+      process.exitCode = await benchEncryption(process.argv.slice(3));
+    },
+  },
   restarts: {
     what: "two hosts: what clients notice when a daemon restarts or an Engine stops",
     load: async () => {

@@ -46,6 +46,10 @@ export function benchNeeds(args: string[]) {
     ],
     "control-plane": [],
     django: [...IMAGES, PROXY, programs(["restic", "rsync"]), ...(peer ? [COMPOSE] : [])],
+    encryption: [
+      ...LAB,
+      programs(["qemu-system-x86_64", "qemu-img"], "apt-get install qemu-system-x86 qemu-utils"),
+    ],
     everyday: [...IMAGES, PROXY, programs(["restic", "rsync"]), COMPOSE, ...(ssh ? [SSHD] : [])],
     forks: [...IMAGES, programs(["restic", "rsync"])],
     history: [...LAB, PROXY],
