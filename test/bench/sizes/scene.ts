@@ -109,7 +109,7 @@ export class Scene {
 
   async #bash(side: Side, script: string, prefix: readonly string[] = []): Promise<void> {
     const m1 = this.lab.host("m1");
-    const bash = ["bash", "-euo", "pipefail", "-c", `${FUNCTIONS}\n${script}`];
+    const bash = ["bash", "--norc", "-euo", "pipefail", "-c", `${FUNCTIONS}\n${script}`];
     const result = await m1.tryExec(["env", "-C", join(this.dir, side), ...prefix, ...bash], {
       env: { ...m1.loginEnv(), ...(await this.#variables(side)) },
       timeoutMs: SCRIPT_LIMIT_MS,

@@ -7,7 +7,7 @@ import { launchBrowser } from "../../support/page-browser.ts";
 import type { Cost, Scene } from "./scene.ts";
 import type { Visit } from "./subject.ts";
 
-const PAGE_LIMIT_MS = 120_000;
+const PAGE_LIMIT_MS = 60_000;
 
 /** `swarmd ui` on this machine's loopback, and a browser that has shown it before. */
 export class Viewer implements AsyncDisposable {

@@ -5,7 +5,7 @@ import { idle, type Row, type Subject, UP, type Visit } from "../subject.ts";
 /** Logs, `cp` and `exec`, with the container beside the command and on another host. */
 
 const LINES = String.raw`BEGIN { for (i = 1; i <= n; i++)
-  printf "192.0.2.%d GET /items/%d%*s request=%d;\n", i % 250, rand() * 1e6, rand() * 120, "", i }`;
+  printf "192.0.2.%d GET /items/%d%" int(rand() * 120 + 1) "s request=%d;\n", i % 250, rand() * 1e6, "", i }`;
 const hasLines = (from: string): string =>
   `grep -o 'request=[0-9]*' out | cut -d= -f2 | cmp - <(seq ${from} $N)`;
 const [ALL, TAIL] = [hasLines("1"), hasLines("$((N - 199))")];
