@@ -48,7 +48,10 @@ export interface Subject {
   readonly rows: readonly Row[];
 }
 
-export const UP = "$COMPOSE up -d --wait";
+/** Ends when the containers have started, on both sides. */
+export const START = "$COMPOSE up -d";
+/** swarmd also waits for the monitor period. After `START`, that keeps a release out of the next row. */
+export const UP = `${START} --wait`;
 
 /** A service that idles on the subject's host. */
 export function idle({ host }: Scene, fields: object = {}): object {

@@ -1,11 +1,11 @@
 import type { Page } from "playwright-core";
 import { INCIDENTS_PER_SERVICE, writePastWeek } from "../past-week.ts";
-import { idle, named, type Subject, UP } from "../subject.ts";
+import { idle, named, START, type Subject, UP } from "../subject.ts";
 
 /** Many services, problems, secrets and records. */
 
 async function untilCount(page: Page, selector: string, count: number): Promise<void> {
-  await page.waitForFunction(`document.querySelectorAll("${selector}").length >= ${count}`);
+  await page.waitForSelector(`${selector} >> nth=${count - 1}`, { state: "attached" });
 }
 
 const RUNNING = "$ENGINE ps -q --filter name=^$NAME";
@@ -22,7 +22,7 @@ const SERVICES: Subject = {
     services: named("s", scene.size, name => idle(scene, { environment: { ROLE: name } })),
   }),
   rows: [
-    { work: "`compose up`", beside: "docker compose", run: UP, check: ALL_RUN },
+    { work: "`compose up -d`", beside: "docker compose", run: START, check: `${ALL_RUN}; ${UP}` },
     {
       work: "`up` without a change",
       beside: "docker compose",
@@ -104,7 +104,12 @@ const SECRETS: Subject = {
       "mkdir secrets; for i in $(seq $N); do seq $i $((i * 7 % 900 + i)) >secrets/s$i; done",
     ),
   rows: [
-    { work: "`compose up`", beside: "docker compose", run: UP, check: HAS_SECRETS },
+    {
+      work: "`compose up -d`",
+      beside: "docker compose",
+      run: START,
+      check: `${HAS_SECRETS}; ${UP}`,
+    },
     { work: "`secret ls`", run: "swarmd secret ls", check: "same $(grep -c $NAME out) $N" },
     {
       work: "API: `docker secret ls`",
@@ -116,7 +121,7 @@ const SECRETS: Subject = {
       visit: async (open, { size }) => untilCount(await open("#/storage"), ".names li", size),
     },
     {
-      work: "a release that changes one",
+      work: "a release that changes one, with its monitor period",
       beside: "docker compose",
       before: "echo new >secrets/s7",
       run: { own: UP, plain: `${UP} --force-recreate` },

@@ -3,14 +3,15 @@ import { writeLayeredImage } from "../../../lab/images.ts";
 import { tar } from "../../../lab/tar.ts";
 import { treeOf } from "../inputs.ts";
 import { type Scene, SUM } from "../scene.ts";
-import { idle, type Row, type Subject, UP } from "../subject.ts";
+import { idle, type Row, START, type Subject, UP } from "../subject.ts";
 
 /** The files and images of a project. */
 
 const GIT = "git -c user.name=Ann -c user.email=ann@example.com -c gc.auto=0";
 const COMMIT = `${GIT} add code; ${GIT} commit -qm release`;
-const SERVE = `CODE=./served ${UP}`;
-const SERVES_CODE = `same "$($ENGINE exec -w /code $APP sh -c '${SUM}')" "$(sum code)"`;
+const SERVE = `CODE=./served ${START}`;
+const HAS_CODE = `same "$($ENGINE exec -w /code $APP sh -c '${SUM}')" "$(sum code)"`;
+const SERVES_CODE = { own: `${HAS_CODE}; ${UP}`, plain: HAS_CODE };
 
 const MOUNT: Subject = {
   name: "mount",
@@ -26,14 +27,14 @@ const MOUNT: Subject = {
     {
       work: "the first release of a writable mount",
       beside: "`cp -a`, `sync`, docker compose",
-      run: { own: UP, plain: `cp -a code served; sync -f .; ${SERVE}` },
+      run: { own: START, plain: `cp -a code served; sync -f .; ${SERVE}` },
       check: SERVES_CODE,
       goalS: () => 5,
     },
     {
       work: "`up` without a change",
       beside: "`rsync`, docker compose",
-      run: { own: UP, plain: `rsync -a --delete code/ served; ${SERVE}` },
+      run: { own: START, plain: `rsync -a --delete code/ served; ${SERVE}` },
       check: SERVES_CODE,
     },
     {
@@ -42,7 +43,7 @@ const MOUNT: Subject = {
       before: `find code -name '*01.txt' -exec sed -i '1s/^/new/' {} +; find code -name '*500.bin' -delete
         if [ -d .git ]; then ${COMMIT}; fi; sync -f .`,
       run: {
-        own: UP,
+        own: START,
         plain: `rsync -a --delete code/ served; sync -f .; ${SERVE} --force-recreate`,
       },
       check: SERVES_CODE,
@@ -95,9 +96,9 @@ function imageRow(work: string, version: string): Row {
     work,
     beside: "`docker save`, `load`, docker compose",
     before: `echo IMAGE=$NAME:${version} >.env`,
-    run: { own: UP, plain: `${M1} save $NAME:${version} | $ENGINE load; sync -f .; ${UP}` },
+    run: { own: START, plain: `${M1} save $NAME:${version} | $ENGINE load; sync -f .; ${START}` },
     check: `same "$($ENGINE exec -w /var $APP sh -c '${SUM}')" \\
-      "$(${M1} run --rm --network none -w /var $NAME:${version} sh -c '${SUM}')"`,
+      "$(${M1} run --rm --network none -w /var $NAME:${version} sh -c '${SUM}')"; ${UP}`,
   };
 }
 
