@@ -62,7 +62,7 @@ export class NodeHistory {
   readonly #lines = new LineWriter();
   readonly #unusual = new Unusual();
   readonly #journal: IncidentJournal;
-  /** The incidents of a period whose further pages are awaited, so that each does not read all files again. */
+  /** The incidents of a period whose further pages are awaited. Otherwise each page would read all files. */
   #paged: (Period & { readonly all: readonly Incident[] }) | null = null;
 
   constructor(options: NodeHistoryOptions, deps: NodeHistoryDeps) {
