@@ -12,6 +12,7 @@ export interface FrontFlags {
   readonly trustedOnly?: boolean;
   readonly trustedOnlyOff?: boolean;
   readonly certificates?: boolean;
+  readonly compression?: boolean;
 }
 
 interface FrontSettings {
@@ -19,6 +20,7 @@ interface FrontSettings {
   readonly ProxyProtocol?: boolean;
   readonly TrustedOnly?: boolean;
   readonly NoCertificates?: boolean;
+  readonly NoCompression?: boolean;
 }
 
 export function addFrontFlags(command: Command): Command {
@@ -32,12 +34,14 @@ export function addFrontFlags(command: Command): Command {
     .option("--trusted-only", "refuse requests that do not come through them (true|false)")
     .addOption(offSwitch("trusted-only"))
     .option("--certificates", "order certificates again")
-    .option("--no-certificates", "order no certificates, because a proxy in front ends TLS");
+    .option("--no-certificates", "order no certificates, because a proxy in front ends TLS")
+    .option("--compression", "compress responses again")
+    .option("--no-compression", "compress no responses");
 }
 
 /** The settings that the flags name. */
 export function frontSettings(flags: FrontFlags): FrontSettings {
-  const { trusted, certificates } = flags;
+  const { trusted, certificates, compression } = flags;
   const ProxyProtocol = flags.proxyProtocolOff ? false : flags.proxyProtocol;
   const TrustedOnly = flags.trustedOnlyOff ? false : flags.trustedOnly;
   return {
@@ -47,6 +51,7 @@ export function frontSettings(flags: FrontFlags): FrontSettings {
     ...(ProxyProtocol !== undefined && { ProxyProtocol }),
     ...(TrustedOnly !== undefined && { TrustedOnly }),
     ...(certificates !== undefined && { NoCertificates: !certificates }),
+    ...(compression !== undefined && { NoCompression: !compression }),
   };
 }
 

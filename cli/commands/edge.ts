@@ -95,10 +95,11 @@ async function start(context: CliContext, flags: StartFlags): Promise<void> {
   const view = await context.client().own("POST /swarmd/v1/edge/on", { body });
   const hosts = view.nodes.filter(({ problem }) => problem === "").map(node => node.hostname);
   context.out(`The edge is on${hosts.length === 0 ? "" : `: ${hosts.join(", ")}`}\n`);
-  const { noCertificates } = view.front;
+  const { noCertificates, noCompression } = view.front;
   context.out(
     noCertificates ? "No certificates are ordered\n" : `Certificates come from ${view.authority}\n`,
   );
+  if (noCompression) context.out("No responses are compressed\n");
   context.out(frontText(view.front));
   if (view.hostsTakenForProxies.length > 0) {
     context.warn(

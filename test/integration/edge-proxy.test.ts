@@ -8,7 +8,13 @@ import { testFolder } from "../support/test-labs.ts";
 
 /** Tests the part of the edge on a host with the installed HAProxy, without a cluster. */
 
-const CHECKS = ["proxy-checks", "site-checks", "front-checks", "count-checks"];
+const CHECKS = [
+  "proxy-checks",
+  "site-checks",
+  "front-checks",
+  "count-checks",
+  "compression-checks",
+];
 /** Another version of HAProxy to test, instead of the installed one. */
 const { SWARMD_TEST_HAPROXY: program = "/usr/sbin/haproxy" } = process.env;
 const missing = isInstalled("haproxy") ? false : "haproxy is missing";

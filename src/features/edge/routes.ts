@@ -41,6 +41,7 @@ export const EDGE_ROUTES = [
       ProxyProtocol: BOOL,
       TrustedOnly: BOOL,
       NoCertificates: BOOL,
+      NoCompression: BOOL,
     }),
     args: ({
       body: { Authority, AuthorityRoot, Email, Constraints, EabKeyID, EabKey, ...front },
@@ -57,13 +58,15 @@ export const EDGE_ROUTES = [
         ...(front.ProxyProtocol !== undefined && { proxyProtocol: front.ProxyProtocol }),
         ...(front.TrustedOnly !== undefined && { trustedOnly: front.TrustedOnly }),
         ...(front.NoCertificates !== undefined && { noCertificates: front.NoCertificates }),
+        ...(front.NoCompression !== undefined && { noCompression: front.NoCompression }),
       },
     }),
     help:
       "Starts serving host names, or changes the given settings: `Authority` (URL of an ACME " +
       "directory), `AuthorityRoot` (PEM), `Email`, `Constraints` for the nodes, and `EabKeyID` " +
       "with `EabKey` (external account binding). For a proxy in front: `Trusted` (its networks, or " +
-      "`cloudflare`), `ProxyProtocol`, `TrustedOnly` and `NoCertificates`.",
+      "`cloudflare`), `ProxyProtocol`, `TrustedOnly` and `NoCertificates`. `NoCompression` turns the " +
+      "compression of responses off.",
   }),
   operationRoute({
     method: "POST",

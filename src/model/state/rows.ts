@@ -847,6 +847,8 @@ export interface EdgeFront {
   readonly trustedOnly: boolean;
   /** No certificates are ordered, and names without one are served over HTTP. */
   readonly noCertificates: boolean;
+  /** The hosts compress no responses. Absent: they do. */
+  readonly noCompression?: boolean;
 }
 
 /** What visitors of a host name see instead of its services. The id is the name. */

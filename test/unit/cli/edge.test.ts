@@ -121,3 +121,19 @@ t.test("without a tail, only new requests are printed", async t => {
   t.equal(out.split("\n").length, 2);
   t.match(asked, exactly([/count=1$/, /after=10000/]));
 });
+
+t.test("`on` changes the compression only if a flag names it, and says if it is off", async t => {
+  const front = { ...NO_FRONT, noCompression: true };
+  const nodes = [{ hostname: "w1", problem: "" }];
+  const view = { ...VIEW, front, nodes, warning: "", hostsTakenForProxies: [] };
+  const daemon = await fakeDaemon(t, { "POST /swarmd/v1/edge/on": view });
+  for (const [flags, body] of [
+    [[], {}],
+    [["--no-compression"], { NoCompression: true }],
+    [["--compression"], { NoCompression: false }],
+  ] as const) {
+    const { out } = await runProgram(daemon.socket, ["edge", "on", ...flags], addEdgeCommands);
+    t.strictSame(daemon.seen.at(-1)?.body, body);
+    t.match(out, "No responses are compressed\n");
+  }
+});

@@ -1,5 +1,6 @@
 import { CLIENT_WAIT_MS } from "../../../model/state/client-wait.ts";
 import type { EdgeSettings } from "../../../model/state/edge.ts";
+import { GZIP_LINES, NEEDS_GZIP, PATH_SECTION } from "./compression.ts";
 import { MUST_REACH, REACH_SECTION } from "./health-path.ts";
 import { NO_VALUE, RULES } from "./maps.ts";
 import { LOG_LINES, LOG_SECTION, OWN_ANSWER } from "./request-log.ts";
@@ -11,9 +12,10 @@ import { TRAFFIC_SECTION } from "./traffic.ts";
  * name to a service's port, and kernel rules forward that port to a ready task.
  *
  * A request passes two stages in HAProxy, which unix sockets connect. The *front* talks to visitors and
- * logs. The *back* checks access and talks to tasks. Only GET and HEAD requests may skip the back. After a
- * reload, the old process keeps its visitors' connections, and passes their requests to the new process,
- * its *successor*. docs/adr/0012-haproxy-for-host-names.md has the reasons.
+ * logs. The *back* checks access and talks to tasks. Only GET and HEAD requests may skip the back, and
+ * only without compression. After a reload, the old process keeps its visitors' connections, and passes
+ * their requests to the new process, its *successor*. docs/adr/0012-haproxy-for-host-names.md has the
+ * reasons.
  */
 
 export interface ProxyHost {
@@ -150,14 +152,22 @@ export function configText(host: ProxyHost, settings: EdgeSettings): string {
       rules.front("http"),
     ),
     ...front({ port: 443, binds: secureBinds, visitors }, rules.front("https")),
-    ...backendsToBack("", "  option http-server-close", ""),
-    ...backendsToBack("grpc-", "  option http-keep-alive", " proto h2"),
+    ...unsharedBackend("to-back", BACK_SOCKET),
+    ...unsharedBackend("gzip-to-back", BACK_SOCKET),
+    ...GZIP_LINES,
+    ...unsharedBackend("to-successor", SUCCESSOR_SOCKET),
+    ...unsharedBackend("grpc-to-back", BACK_SOCKET, "h2"),
+    ...unsharedBackend("grpc-to-successor", SUCCESSOR_SOCKET, "h2"),
     ...successor(host.dir, plainVisitors, rules.successor()),
-    ...reusingBackendToBack(host.dir, visitors),
+    ...reusingBackendToBack("kept-to-back", visitors),
+    ...reusingBackendToBack("gzip-kept-to-back", visitors),
+    ...GZIP_LINES,
+    ...failed(host.dir),
     ...since26(...backendToTask()),
     ...back(host.dir, visitors, rules.back()),
     ...REACH_SECTION,
     ...TRAFFIC_SECTION,
+    ...PATH_SECTION,
   ]
     .map(line => `${line}\n`)
     .join("");
@@ -232,6 +242,9 @@ function front({ port, binds, visitors }: Listener, rules: readonly string[]): r
     `  use_backend grpc-to-successor if { stopping } ${IS_GRPC}`,
     "  use_backend to-successor if { stopping }",
     `  use_backend grpc-to-back if ${IS_GRPC}`,
+    `  use_backend gzip-kept-to-back if ${NEEDS_GZIP} METH_GET !body`,
+    ...since26(`  use_backend gzip-kept-to-back if ${NEEDS_GZIP} ${IS_WHOLE}`),
+    `  use_backend gzip-to-back if ${NEEDS_GZIP}`,
     ...since26(
       ...WOULD_PASS.map(passes => `  use_backend to-task if METH_GET !body ${IS_HTTP} ${passes}`),
     ),
@@ -242,28 +255,22 @@ function front({ port, binds, visitors }: Listener, rules: readonly string[]): r
 }
 
 /**
- * The backends through which the front passes a request to the back, or after a reload to the new
- * process. They use a new connection for each request, unless it is gRPC.
+ * A backend through which the front passes a request to the back, or after a reload to the new process.
+ * With HTTP/1.1, it uses a new connection for each request.
  */
-function backendsToBack(
-  prefix: string,
-  connectionMode: string,
-  serverOptions: string,
+function unsharedBackend(
+  name: string,
+  socket: string,
+  protocol: "h1" | "h2" = "h1",
 ): readonly string[] {
-  const common = [
-    connectionMode,
+  return [
+    `backend ${name}`,
+    protocol === "h2" ? "  option http-keep-alive" : "  option http-server-close",
     "  http-reuse never",
     // Longer than the back's timeout, so that the back reports why there is no response.
     "  timeout server 12m",
     ...OWN_ANSWER.noted,
-  ];
-  return [
-    `backend ${prefix}to-back`,
-    ...common,
-    `  server back unix@/${BACK_SOCKET}${serverOptions}`,
-    `backend ${prefix}to-successor`,
-    ...common,
-    `  server successor unix@/${SUCCESSOR_SOCKET}${serverOptions}`,
+    `  server ${socket} unix@/${socket} proto ${protocol}`,
   ];
 }
 
@@ -290,16 +297,16 @@ function successor(
 }
 
 /**
- * The backend that reuses connections to the back, since a new one costs more than all rules.
+ * A backend that reuses connections to the back, since a new one costs more than all rules.
  *
  * If the task closes a reused connection, the back closes too, without a response. The visitor should get
  * 502 then, and the task must not get the request twice. So the front "retries" it at the server `failed`,
  * which always answers 502. HAProxy can retry only requests that it has fully buffered, so only small ones
  * come here.
  */
-function reusingBackendToBack(dir: string, visitors: number): readonly string[] {
+function reusingBackendToBack(name: string, visitors: number): readonly string[] {
   return [
-    "backend kept-to-back",
+    `backend ${name}`,
     // Waits for the whole request: with HTTP/2, its end may arrive after its last byte.
     "  option http-buffer-request",
     "  http-reuse always",
@@ -312,6 +319,11 @@ function reusingBackendToBack(dir: string, visitors: number): readonly string[] 
     `  server back unix@/${BACK_SOCKET} weight 0 pool-purge-delay 500ms ` +
       `pool-max-conn ${Math.ceil(visitors / IDLE_SHARE)}`,
     FAILED_SERVER,
+  ];
+}
+
+function failed(dir: string): readonly string[] {
+  return [
     "frontend failed",
     `  bind unix@${dir}/${CHROOT}/${FAILED_SOCKET} user haproxy mode 600`,
     `  http-request return ${OWN_ANSWER.failure("502")}`,

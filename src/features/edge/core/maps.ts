@@ -33,7 +33,12 @@ export const MAPS = {
 export type MapName = keyof typeof MAPS;
 
 export type Flag =
-  "behind-proxy" | "proxy-protocol" | "trusted-only" | "no-certificates" | "drained";
+  | "behind-proxy"
+  | "proxy-protocol"
+  | "trusted-only"
+  | "no-certificates"
+  | "no-compression"
+  | "drained";
 
 /**
  * The fields of a value in the routes map, which slashes separate. `salt` is that of the password hashes,
@@ -71,12 +76,13 @@ export function settingLines({
   front,
   isDrained,
 }: EdgeSettings): Readonly<Record<"flags" | "trusted", readonly string[]>> {
-  const { trusted = [], proxyProtocol, trustedOnly, noCertificates } = front ?? {};
+  const { trusted = [], proxyProtocol, trustedOnly, noCertificates, noCompression } = front ?? {};
   const flags: Readonly<Record<Flag, boolean | undefined>> = {
     "behind-proxy": trusted.length > 0,
     "proxy-protocol": proxyProtocol,
     "trusted-only": trustedOnly,
     "no-certificates": noCertificates,
+    "no-compression": noCompression,
     drained: isDrained,
   };
   const set = Object.entries(flags)

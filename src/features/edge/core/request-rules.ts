@@ -1,4 +1,5 @@
 import { HEALTH_PATH } from "../../../model/state/edge.ts";
+import { compressionRules, EXEMPTION } from "./compression.ts";
 import { healthRules, MUST_REACH } from "./health-path.ts";
 import { type Flag, MAPS, type MapName, NO_VALUE, ROUTE_FIELDS, RULES } from "./maps.ts";
 import { OWN_ANSWER, PLANNED_RULES } from "./request-log.ts";
@@ -95,6 +96,7 @@ export class RequestRules {
       "  http-request add-header X-Forwarded-Proto %[var(txn.scheme)]",
       "  http-request add-header X-Forwarded-Host %[req.hdr(host)]",
       ...this.#login(),
+      ...compressionRules(this.#flag("no-compression"), hasRule("allowList")),
       ...PLANNED_RULES,
     ];
   }
@@ -105,6 +107,7 @@ export class RequestRules {
       ...this.#routeLookup(),
       "  http-request set-var(txn.client) req.hdr(x-real-ip)",
       COUNT,
+      EXEMPTION.removed,
       ...PLANNED_RULES,
     ];
   }
@@ -123,6 +126,7 @@ export class RequestRules {
       `  http-request return ${unavailable}${OWN_ANSWER.mark("maintenance")} if ${hasRule("maintenance")}`,
       `  http-request return ${unavailable}${OWN_ANSWER.mark("closed")} if ${hasRule("closed")}`,
       ...this.#password(),
+      ...EXEMPTION.given,
     ];
   }
 

@@ -2,14 +2,14 @@ import t from "tap";
 import { PRODUCT_VERSION } from "../../../../src/base/version.ts";
 import { EdgeSites } from "../../../../src/dispatcher/core/edge-sites.ts";
 import { edgeView } from "../../../../src/features/edge/core/edge-view.ts";
-import { hexPrefixes } from "../../../../src/features/edge/core/maps.ts";
+import { hexPrefixes, settingLines } from "../../../../src/features/edge/core/maps.ts";
 import { planOrders } from "../../../../src/features/edge/core/orders.ts";
 import { askTraffic, withTraffic } from "../../../../src/features/edge/core/site-traffic.ts";
 import type { Labels } from "../../../../src/model/api/service-spec.ts";
 import { readNodeDescription } from "../../../../src/model/node/node-report.ts";
 import { withHostNamesOf } from "../../../../src/model/service/edit-spec.ts";
 import { publishedBypass } from "../../../../src/model/service/host-routes.ts";
-import { EDGE_ID } from "../../../../src/model/state/edge.ts";
+import { EDGE_ID, type EdgeSettings } from "../../../../src/model/state/edge.ts";
 import { STACK_LABEL } from "../../../../src/model/state/stack-names.ts";
 import { aSpec, create, never, refusal, refused } from "../../../support/control-calls.ts";
 import { controlRig } from "../../../support/control-rig.ts";
@@ -189,6 +189,17 @@ t.test("the settings for a proxy in front", async t => {
   const fields = { spec: { ...spec, Availability: "drain" } } as const;
   rig.store.put({ op: "patch", table: "nodes", id: "new", fields });
   t.match(rig.sent("new", EDGE_ID), { isDrained: true });
+});
+
+t.test("compression stays off until it is turned on again", async t => {
+  const rig = await cluster();
+  const flags = () => settingLines(rig.sent("new", EDGE_ID) as unknown as EdgeSettings).flags;
+  t.strictSame(flags(), ["no-certificates 1\n"]);
+  await rig.client.call("edge.on", { front: { noCompression: true } }, never);
+  await rig.client.call("edge.on", { constraints: [] }, never);
+  t.strictSame(flags(), ["no-certificates 1\n", "no-compression 1\n"]);
+  await rig.client.call("edge.on", { front: { noCompression: false } }, never);
+  t.strictSame(flags(), ["no-certificates 1\n"]);
 });
 
 t.test("maintenance keeps its page, and outlives the service", async t => {
