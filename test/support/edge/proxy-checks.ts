@@ -99,6 +99,18 @@ t.test("programs get the visitor's headers, but not forged addresses", async t =
   t.match(lines, exactly([{ client: "127.0.0.1", method: "GET", path: /^\/cart$/, status: 200 }]));
 });
 
+t.test("a visitor's next connection resumes its TLS session", async t => {
+  for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+    const options = { servername: SHOP, rejectUnauthorized: false, maxVersion };
+    const first = connectTls(443, "127.0.0.1", options);
+    const [session] = await once(first, "session");
+    const second = connectTls(443, "127.0.0.1", { ...options, session });
+    await once(second, "secureConnect");
+    t.ok(second.isSessionReused(), maxVersion);
+    for (const socket of [first, second]) socket.destroy();
+  }
+});
+
 t.test("challenges are answered at both ports, and HTTP leads to HTTPS", async t => {
   for (const scheme of ["http", "https"]) {
     const seen = await visit(`${scheme}://${SHOP}/.well-known/acme-challenge/abc`);

@@ -190,7 +190,8 @@ function commonLines(dir: string, maxConnections: number, idleTime: string): rea
     "  # After a reload, the old process serves its connections for this long.",
     "  hard-stop-after 24h",
     ...since26("  close-spread-time infinite"),
-    "  ssl-default-bind-options ssl-min-ver TLSv1.2",
+    // Sessions resume from HAProxy's cache. That takes less CPU than tickets, whose key would never change.
+    "  ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets",
     ...LOG_SECTION,
     "defaults",
     "  mode http",
