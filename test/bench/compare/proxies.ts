@@ -1,4 +1,5 @@
 import type { Recorder } from "../cluster/samples.ts";
+import { measureCompression } from "../edge/compression.ts";
 import { REQUESTS, wrk } from "../edge/load.ts";
 import { PEERS, startPeers } from "../edge/peers.ts";
 import { EDGE_PORT, NAME, type SiteHosts, withSites } from "../edge/sites.ts";
@@ -28,6 +29,7 @@ process.stdout.write(JSON.stringify([before, bytes()]), () => process.exit());
 export const besideProxies: Part = (sides, { rounds, lab }) =>
   withSites(`${lab}-proxy`, async hosts => {
     await measureMemory(hosts, sides.of("swarmd"));
+    await measureCompression(hosts, sides, rounds * TURNS_PER_ROUND, SECONDS);
     await startPeers(hosts);
     const proxies = Object.entries({ swarmd: { port: EDGE_PORT }, ...PEERS });
     for (const [row, request] of Object.entries(REQUESTS)) {

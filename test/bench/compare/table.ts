@@ -1,5 +1,6 @@
 import { isRate, shownMedian } from "../cluster/report.ts";
 import { medianInterval, type Samples } from "../cluster/samples.ts";
+import { COMPRESSION_ROWS, UNCOMPRESSED } from "../edge/compression.ts";
 import { REQUESTS } from "../edge/load.ts";
 import type { FiguresBySide } from "./sides.ts";
 
@@ -66,6 +67,7 @@ export const TABLES: Readonly<Record<string, Table>> = {
     },
     rows: [...Object.keys(REQUESTS), "GET, p99", "GET, CPU time"],
   },
+  "proxy-compression": beside(UNCOMPRESSED, Object.values(COMPRESSION_ROWS)),
   "proxy-memory": { rows: ["proxy's memory without clients", "for each idle TLS connection"] },
   raft: beside("etcd", [
     ["write, 1 in flight", "one write at a time"],

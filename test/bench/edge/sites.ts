@@ -5,11 +5,14 @@ import { Lab, type LabHost } from "../../lab/lab.ts";
 import { importProgram } from "../../lab/programs.ts";
 import { must } from "../../lab/run.ts";
 import { buildSwarmd } from "../../support/build.ts";
+import { catalogPage } from "../../support/edge/catalog-page.ts";
 import { eventually } from "../../support/eventually.ts";
 
 export const NAME = "shop.example.com";
 /** The site with a password. */
 export const LOCKED = "locked.example.com";
+/** The site with a large page. */
+export const CATALOG = "catalog.example.com";
 const OTHERS = "*.example.com";
 export const [USER, PASSWORD] = ["ann", "secret"];
 export const EDGE_PORT = 443;
@@ -27,13 +30,25 @@ frontend web
   http-request return status 200 content-type text/plain string "hello from the shop"
 `;
 
+/** HAProxy can return only a file that fits its buffer. */
+const CATALOG_WEB = `global
+  tune.bufsize 400000
+  maxconn 100
+defaults
+  mode http
+  timeout client 60s
+frontend web
+  bind :80
+  http-request return status 200 content-type text/html file /page
+`;
+
 export interface SiteHosts {
   /** Runs the proxies. A third host has the containers. */
   readonly entry: LabHost;
   readonly visitors: LabHost;
 }
 
-/** Calls `work` while a lab in this folder serves both sites. */
+/** Calls `work` while a lab in this folder serves the sites. */
 export async function withSites(
   folder: string,
   work: (hosts: SiteHosts) => Promise<void>,
@@ -46,7 +61,11 @@ export async function withSites(
     const [entry, visitors] = [lab.host("m1"), lab.host("w2")];
     await importProgram("haproxy", [entry, lab.host("w1")], ["haproxy:1"]);
     await serve(entry, dir);
-    await visitors.exec(["sh", "-c", `echo "${entry.addr} ${NAME} ${LOCKED}" >>/etc/hosts`]);
+    await visitors.exec([
+      "sh",
+      "-c",
+      `echo "${entry.addr} ${NAME} ${LOCKED} ${CATALOG}" >>/etc/hosts`,
+    ]);
     await untilServed(visitors, EDGE_PORT);
     await work({ entry, visitors });
   } finally {
@@ -99,7 +118,14 @@ async function serve(entry: LabHost, dir: string): Promise<void> {
       ...labels.flatMap(label => ["--label", label]),
       ...["haproxy:1", "haproxy", "-db", "-f", "/config"],
     );
+  await entry.exec(["swarmd", "config", "create", "catalog", "-"], { input: CATALOG_WEB });
+  await entry.exec(["swarmd", "config", "create", "page", "-"], { input: catalogPage() });
   await Promise.all([
+    swarmd(
+      ...["service", "create", "--name", "catalog", "--constraint", "node.hostname==w1"],
+      ...["--config", "catalog", "--config", "page", "--label", `swarmd.host=${CATALOG}`],
+      ...["haproxy:1", "haproxy", "-db", "-f", "/catalog"],
+    ),
     create("web", `swarmd.host=${NAME}`),
     create("locked", `swarmd.host=${LOCKED}`, "swarmd.host.users=users"),
   ]);
