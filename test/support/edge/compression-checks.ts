@@ -129,6 +129,9 @@ t.test("requests that rule out compression get none", async t => {
     [headers["content-length"], headers["content-encoding"]],
     [`${PAGE.length}`, undefined],
   );
+  answer = { body: PAGE.subarray(0, 2_000) };
+  const upload = { method: "POST", headers: { expect: "100-continue" } };
+  t.hasStrict((await get(upload, "file")).headers, { "content-length": "2000" });
 });
 
 t.test("credentials get compression only in the site's or the user's own requests", async t => {

@@ -104,6 +104,8 @@ export function compressionRules(isOff: string, hasAllowList: string): readonly 
   return [
     "  acl verbatim method HEAD",
     ...["range", "upgrade"].map(name => `  acl verbatim req.hdr(${name}) -m found`),
+    // HAProxy may cut a response that follows `100 Continue`, and only its length would show that.
+    "  acl verbatim req.hdr(expect) -m found",
     "  acl verbatim req.hdr(accept) -m beg text/event-stream",
     ...before30("  acl verbatim fc_http_major eq 2"),
     ...["cookie", "authorization"].map(name => `  acl credentials req.fhdr(${name}) -m found`),
