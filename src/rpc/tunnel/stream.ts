@@ -1,7 +1,13 @@
+import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { KIB } from "../../base/units.ts";
+
+/** A socket is paused while the other one has this much left to write. */
+const MAX_UNWRITTEN_BYTES = 256 * KIB;
 
 /**
- * Connects two streams in both directions, including ends and failures.
+ * Connects two streams in both directions, including ends and failures. Other listeners for their data
+ * must not keep a chunk.
  *
  * @param onLost - ends `a` after `b` has failed. It may be called twice.
  */
@@ -16,11 +22,47 @@ function pipeOneWay(from: Duplex, to: Duplex, onLost: () => void): void {
     onLost();
     return;
   }
-  from.pipe(to);
+  if (from instanceof Socket && to instanceof Socket) pipeSockets(from, to);
+  else from.pipe(to);
   from.on("error", onLost);
   from.on("close", () => {
     if (!from.readableEnded) onLost();
   });
+}
+
+/**
+ * Like `pipe`, with less CPU time for bulk data. TLS delivers chunks of 16 KiB, so those of one turn of the
+ * event loop share a write. Each chunk is freed once it is written. Left to the garbage collector, they
+ * would make it scan the daemon's whole heap several times a second.
+ */
+function pipeSockets(from: Socket, to: Socket): void {
+  const flush = (): void => to.uncork();
+  const detach = (): void => {
+    to.off("error", detach).off("close", detach);
+    from.off("data", pass).pause();
+  };
+  const pass = (chunk: Buffer<ArrayBuffer>): void => {
+    if (!to.writable) {
+      detach();
+      return;
+    }
+    if (to.writableCorked === 0) {
+      to.cork();
+      setImmediate(flush);
+    }
+    const hasRoom = to.write(chunk, error => {
+      const ownsMemory = chunk.length === chunk.buffer.byteLength;
+      if (!error && ownsMemory) chunk.buffer.transfer(0);
+    });
+    if (!hasRoom && to.writableLength >= MAX_UNWRITTEN_BYTES) from.pause();
+  };
+  to.on("drain", () => from.resume())
+    .prependListener("error", detach)
+    .prependListener("close", detach);
+  // The last bytes before a failure often say why.
+  from.on("data", pass).on("error", flush).on("close", flush);
+  if (from.readableEnded) to.end();
+  else from.on("end", () => to.end()).resume();
 }
 
 /**

@@ -1,7 +1,9 @@
+import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import http from "node:http";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { PassThrough, type Readable } from "node:stream";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { RngIdSource } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -112,6 +114,28 @@ t.test("a tunnel transports bytes in both directions, and each side can end alon
   const stream = await switchboard.open(nodeId, ENGINE, signal);
   stream.end("abc".repeat(100_000));
   t.equal(await text(stream), "300000 bytes: abc");
+});
+
+t.test("a tunnel holds a fast writer back, and changes no byte", async t => {
+  const accepted = Promise.withResolvers<Socket>();
+  const { switchboard, nodeId } = await world(t, endingIn(accepted.resolve));
+  const stream = await switchboard.open(nodeId, ENGINE, signal);
+  const program = await accepted.promise;
+  const block = randomBytes(1_000_003);
+  const sent = createHash("sha1");
+  let blocks = 0;
+  // Nobody reads, so a write soon stays unfinished.
+  for (let isStuck = false; !isStuck && blocks < 100; blocks += 1) {
+    program.write(block);
+    sent.update(block);
+    for (let turn = 0; turn < 200 && program.writableLength > 0; turn += 1) await nextTurn();
+    isStuck = program.writableLength > 0;
+  }
+  t.ok(blocks < 100, `the writer waits after ${blocks} MB`);
+  program.end();
+  const got = createHash("sha1");
+  for await (const chunk of stream) got.update(chunk);
+  t.equal(got.digest("hex"), sent.digest("hex"));
 });
 
 t.test("the reason of the node explains a missing connection", async t => {
