@@ -2,14 +2,13 @@ import { existsSync, lstatSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, posix, resolve } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { pack } from "tar-fs";
 import { errorMessage } from "../../src/base/errors.ts";
-import { asReadable } from "../../src/system/files/tar-streams.ts";
 import { type ApiClient, ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { inContainer } from "./missing.ts";
-import { KEEP_MODES, type TarHeader, unpack } from "./unpack.ts";
+import { packTree } from "./pack.ts";
+import { type TarHeader, unpack } from "./unpack.ts";
 
 /** The source or the target of a copy: a path on this machine or in the container of a task. */
 export interface Place {
@@ -104,13 +103,9 @@ export async function copyIn(
   const folder = isFolder ? place.path : posix.dirname(place.path);
   const ownName = CONTENT_OF.test(from) ? "." : basename(resolve(from));
   const name = isFolder ? ownName : posix.basename(place.path);
-  // The archive starts at the source itself, because tar-fs refuses all entries of the directory `/`.
-  const stream = pack(source, {
-    ...KEEP_MODES,
-    map: header => ({ ...header, name: posix.join(name, header.name) }),
-    ignore: path => isLeftOut(context, path),
-  });
-  await upload(folder, asReadable(stream));
+  const onSkip = (path: string): void =>
+    context.warn(`${path} is skipped: it is a device, a pipe or a socket`);
+  await upload(folder, packTree(source, name, onSkip));
 }
 
 /** As for docker, a path that ends with a slash means the folder to which a link leads. */
@@ -122,14 +117,6 @@ function localSource(from: string, followLink: boolean): string {
   } catch (error) {
     throw new CliError(`cannot read ${from}: ${errorMessage(error)}`);
   }
-}
-
-/** The tar library writes only files, folders and links. */
-function isLeftOut(context: CliContext, path: string): boolean {
-  const stat = lstatSync(path);
-  if (stat.isFile() || stat.isDirectory() || stat.isSymbolicLink()) return false;
-  context.warn(`${path} is skipped: it is a device, a pipe or a socket`);
-  return true;
 }
 
 function archivePath({ container }: Place): string {

@@ -1,9 +1,8 @@
-import { Readable } from "node:stream";
 import { LineSplitter } from "../../src/base/lines.ts";
 import { MIB } from "../../src/base/units.ts";
 
 /**
- * Reads the sparse files of GNU tar (format 1.0), which tar-fs does not know. Such an entry has a false
+ * Reads the sparse files of GNU tar (format 1.0), which tar-stream does not know. Such an entry has a false
  * name. It begins with lines of numbers: how many parts have data, and the offset and length of each.
  */
 
@@ -19,9 +18,12 @@ export function withRealName<H extends ExtendedHeader>(header: H): H {
   return header;
 }
 
-export function realContent(entry: Readable, { pax }: ExtendedHeader): Readable {
+export function realContent(
+  entry: AsyncIterable<unknown>,
+  { pax }: ExtendedHeader,
+): AsyncIterable<unknown> {
   const size = pax?.["GNU.sparse.realsize"];
-  return size === undefined ? entry : Readable.from(withHoles(entry, Number(size)));
+  return size === undefined ? entry : withHoles(entry as AsyncIterable<Buffer>, Number(size));
 }
 
 async function* withHoles(entry: AsyncIterable<Buffer>, size: number): AsyncGenerator<Buffer> {
