@@ -22,7 +22,7 @@ export interface CliContext {
   /** Writes text to standard output. Control characters in it become visible. */
   out(text: string): void;
   /** Writes unchanged to standard output or standard error, for example the logs of containers. */
-  raw(text: string, stream?: "stdout" | "stderr"): void;
+  raw(text: string | Uint8Array, stream?: "stdout" | "stderr"): void;
   /** Returns all bytes of standard input. */
   input(): Promise<Uint8Array>;
   /**

@@ -82,7 +82,7 @@ async function logOfTask(
   const answer = await context.client().open("GET", `/tasks/${task.ID}/logs`, { query, signal });
   if (task.Spec.ContainerSpec?.TTY === true) return text(answer);
   let log = "";
-  for await (const { data } of frames(answer)) log += Buffer.from(data).toString();
+  for await (const batch of frames(answer)) log += Buffer.concat(batch.map(({ data }) => data));
   return log;
 }
 

@@ -7,6 +7,7 @@ import { CliError } from "../errors.ts";
 import { shortId } from "../format/human.ts";
 import { visibleCell } from "../format/visible.ts";
 import { sinceSeconds } from "../since.ts";
+import { byteString, LogOutput } from "./log-output.ts";
 import {
   findSource,
   type LogFlags,
@@ -71,6 +72,7 @@ async function printKept(
     const atMs = Number(BigInt(timestampNs) / BIG_NS_PER_MS);
     return atMs >= sinceMs && atMs <= untilMs;
   };
+  const output = new LogOutput(context, flags);
   for (const log of logs) {
     if (log.untilMs < sinceMs || log.fromMs > untilMs) continue;
     if (context.signal.aborted) return;
@@ -79,11 +81,9 @@ async function printKept(
     const label = flags.raw === true ? "" : `${visibleCell(nameOf(log, flags))}    | `;
     for (const [timestampNs, stream, text] of lines.slice(skipped)) {
       const stamp = flags.timestamps === true ? `${logTime(timestampNs)} ` : "";
-      context.raw(
-        stamp + label + text,
-        stream === "stderr" && !flags.isOneStream ? stream : "stdout",
-      );
+      output.add(byteString(Buffer.from(stamp + label + text)), stream === "stderr");
     }
+    await output.flush();
   }
 }
 

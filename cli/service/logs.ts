@@ -1,4 +1,4 @@
-import type { IncomingMessage } from "node:http";
+import type { Readable } from "node:stream";
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { type ApiClient, ApiError, orNull } from "../client.ts";
 import { frames } from "../container/frames.ts";
@@ -9,6 +9,7 @@ import { visibleCell } from "../format/visible.ts";
 import { sinceSeconds } from "../since.ts";
 import { newestTask, taskName } from "../tasks.ts";
 import type { ApiNode, ApiService, ApiTask } from "../types.ts";
+import { byteString, LogOutput } from "./log-output.ts";
 import { usage } from "./parse.ts";
 
 export interface LogFlags {
@@ -38,12 +39,16 @@ export function tailQuery(tail: string): string {
 }
 
 /**
- * Names of tasks, such as `web.1.abc123@w1`. It pads them, so that the lines begin in one column.
+ * The labels of lines, with names of tasks such as `web.1.abc123@w1`. It pads the names, so that the lines
+ * begin in one column.
  */
-class Names {
+class Labels {
   readonly #client: ApiClient;
   readonly #flags: LogFlags;
-  readonly #known = new Map<string, string>();
+  /** By task id. */
+  readonly #names = new Map<string, string>();
+  /** By the details of a line. */
+  readonly #labels = new Map<string, string | null>();
   #width = 0;
 
   constructor(client: ApiClient, flags: LogFlags) {
@@ -51,11 +56,34 @@ class Names {
     this.#flags = flags;
   }
 
-  async of(taskId: string, nodeId: string): Promise<string> {
-    const known = this.#known.get(taskId) ?? (await this.#resolve(taskId, nodeId));
-    this.#known.set(taskId, known);
-    this.#width = Math.max(this.#width, known.length);
-    return known.padEnd(this.#width);
+  /** What `find` has returned for these details, unless the width has changed since. */
+  known(details: string): string | null | undefined {
+    return this.#labels.get(details);
+  }
+
+  /** The label of lines with these details, as a byte string. Null if such lines are left out. */
+  async find(details: string): Promise<string | null> {
+    const text = await this.#textOf(parseDetails(details));
+    const label = text && Buffer.from(text).toString("latin1");
+    this.#labels.set(details, label);
+    return label;
+  }
+
+  async #textOf(details: ReadonlyMap<string, string>): Promise<string | null> {
+    const flags = this.#flags;
+    const taskId = details.get(`${PREFIX}task.id`) ?? "";
+    if (flags.withoutTasks?.has(taskId) === true) return null;
+    if (flags.raw === true) return "";
+    const nodeId = details.get(`${PREFIX}node.id`) ?? "";
+    const name = this.#names.get(taskId) ?? (await this.#resolve(taskId, nodeId));
+    this.#names.set(taskId, name);
+    if (name.length > this.#width) {
+      this.#width = name.length;
+      this.#labels.clear();
+    }
+    const own = [...details].filter(([key]) => flags.details === true && !key.startsWith(PREFIX));
+    const extra = own.map(([key, value]) => `${key}=${value}`).join(",");
+    return `${visibleCell(name.padEnd(this.#width))}    | ${extra && `${extra} `}`;
   }
 
   async #resolve(taskId: string, nodeId: string): Promise<string> {
@@ -76,16 +104,14 @@ class Names {
   }
 }
 
-/** Docker puts the details before the line: `key=value,key=value rest of the line`. */
-function splitDetails(line: string): { details: Map<string, string>; rest: string } {
-  const at = line.indexOf(" ");
-  const words = (at < 0 ? line : line.slice(0, at)).split(",");
+/** Reads `key=value,key=value`. */
+function parseDetails(text: string): ReadonlyMap<string, string> {
   const details = new Map<string, string>();
-  for (const word of words) {
+  for (const word of text.split(",")) {
     const [key = "", value = ""] = word.split("=");
     details.set(decodeURIComponent(key), decodeURIComponent(value));
   }
-  return { details, rest: at < 0 ? "" : line.slice(at + 1) };
+  return details;
 }
 
 export interface Source {
@@ -142,6 +168,7 @@ export async function printSource(
     stdout: 1,
     stderr: 1,
     details: raw && flags.details !== true ? undefined : 1,
+    "swarmd-brief": raw ? undefined : 1,
     follow: flags.follow === true ? 1 : undefined,
     timestamps: flags.timestamps === true ? 1 : undefined,
     tail: tailQuery(flags.tail),
@@ -154,17 +181,12 @@ export async function printSource(
     ownConnection: flags.follow === true || turn !== undefined,
   });
   await turn;
-  if (isTerminal) return printTerminal(context, response);
-  const names = new Names(client, flags);
-  const isNotAbort = (error: unknown): boolean => !context.signal.aborted && error !== undefined;
+  const output = new LogOutput(context, flags);
   try {
-    for await (const frame of frames(response)) {
-      const text = Buffer.from(frame.data).toString("utf8");
-      const line = raw ? text : await neat(names, text, flags);
-      context.raw(line, frame.stderr && !flags.isOneStream ? "stderr" : "stdout");
-    }
+    if (isTerminal) await printTerminal(response, output);
+    else await printFrames(response, output, raw ? null : new Labels(client, flags), flags);
   } catch (error) {
-    if (isNotAbort(error)) throw error;
+    if (!context.signal.aborted) throw error;
   }
 }
 
@@ -172,34 +194,41 @@ export async function printSource(
  * Prints the output of services with a terminal as it is. Names of tasks would end up inside lines,
  * because such a stream does not mark where a line of a task begins.
  */
-async function printTerminal(context: CliContext, response: IncomingMessage): Promise<void> {
-  const decoder = new TextDecoder();
-  try {
-    for await (const chunk of response) {
-      context.raw(decoder.decode(chunk as Buffer, { stream: true }), "stdout");
-    }
-  } catch (error) {
-    if (!context.signal.aborted) throw error;
+async function printTerminal(response: Readable, output: LogOutput): Promise<void> {
+  for await (const chunk of response) {
+    output.add(byteString(chunk as Buffer), false);
+    await output.flush();
   }
 }
 
-async function neat(names: Names, text: string, flags: LogFlags): Promise<string> {
-  let line = text;
-  let stamp = "";
-  if (flags.timestamps === true) {
-    const at = line.indexOf(" ");
-    stamp = `${line.slice(0, at)} `;
-    line = line.slice(at + 1);
+/**
+ * A line arrives as `[TIME ]DETAILS TEXT`. With `labels`, a label replaces its details. Empty details are
+ * those of the line before.
+ */
+async function printFrames(
+  response: Readable,
+  output: LogOutput,
+  labels: Labels | null,
+  flags: LogFlags,
+): Promise<void> {
+  let label: string | null = "";
+  for await (const batch of frames(response)) {
+    for (const { stderr, data } of batch) {
+      const line = byteString(data);
+      if (labels === null) {
+        output.add(line, stderr);
+        continue;
+      }
+      const start = flags.timestamps === true ? line.indexOf(" ") + 1 : 0;
+      const space = line.indexOf(" ", start);
+      const end = space < 0 ? line.length : space;
+      if (end > start) {
+        const details = line.slice(start, end);
+        const known = labels.known(details);
+        label = known === undefined ? await labels.find(details) : known;
+      }
+      if (label !== null) output.add(line.slice(0, start) + label + line.slice(end + 1), stderr);
+    }
+    await output.flush();
   }
-  const { details, rest } = splitDetails(line);
-  const taskId = details.get(`${PREFIX}task.id`) ?? "";
-  if (flags.withoutTasks?.has(taskId) === true) return "";
-  if (flags.raw === true) return `${stamp}${rest}`;
-  const nodeId = details.get(`${PREFIX}node.id`) ?? "";
-  for (const key of [...details.keys()]) if (key.startsWith(PREFIX)) details.delete(key);
-  const extra =
-    flags.details === true && details.size > 0
-      ? `${[...details].map(([key, value]) => `${key}=${value}`).join(",")} `
-      : "";
-  return `${stamp}${visibleCell(await names.of(taskId, nodeId))}    | ${extra}${rest}`;
 }

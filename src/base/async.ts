@@ -67,9 +67,14 @@ export class BoundedQueue<T> implements AsyncIterable<T> {
     return this.#closed;
   }
 
+  /** Whether the queue has `maxItems` items. */
+  get isFull(): boolean {
+    return this.#items.length >= this.#maxItems;
+  }
+
   /** Returns false, and queues nothing, if the queue is full or closed. */
   push(item: T): boolean {
-    if (this.#closed || this.#items.length >= this.#maxItems) return false;
+    if (this.#closed || this.isFull) return false;
     const bytes = this.#bytesOf(item);
     if (this.#items.length > 0 && this.#bytes + bytes > this.#maxBytes) return false;
     this.#items.push(item);

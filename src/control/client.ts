@@ -4,7 +4,8 @@ import { isDiskFull, isSwarmError, SwarmError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
 import { LinkedController } from "../base/linked-controller.ts";
 import type { Logger } from "../base/logger.ts";
-import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
+import type { LogRequest } from "../model/node/assignment.ts";
+import type { LogBatch } from "../model/node/logs.ts";
 import type { PeerInfo, RaftNode } from "../raft/ports.ts";
 import { NO_LEADER_TEXT, noLeader } from "./core/errors.ts";
 import { LogProgress } from "./core/tasks/log-progress.ts";
@@ -117,7 +118,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
   }
 
   /** Streams logs. Followed logs resume with the next leader. Others retry only if nothing was read. */
-  async *logs(request: LogRequest, signal: AbortSignal): AsyncIterable<LogMessage> {
+  async *logs(request: LogRequest, signal: AbortSignal): AsyncIterable<LogBatch> {
     const { clock } = this.#deps;
     const progress = new LogProgress(request.options, clock.nowMs());
     let asked = request;
@@ -125,8 +126,9 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
     for (;;) {
       const openedAtMs = clock.monoMs();
       try {
-        for await (const line of this.#logsOfLeader(asked, signal)) {
-          if (progress.take(line, clock.nowMs())) yield line;
+        for await (const batch of this.#logsOfLeader(asked, signal)) {
+          const nowMs = clock.nowMs();
+          yield batch.filter(line => progress.take(line, nowMs));
         }
         return;
       } catch (error) {
@@ -148,7 +150,7 @@ export class ForwardingClient<Ops extends OperationTable> implements ControlClie
    * Streams logs from the current leader. Throws not_leader as soon as it is replaced, because the
    * connection to a host without power stays silent.
    */
-  async *#logsOfLeader(request: LogRequest, signal: AbortSignal): AsyncIterable<LogMessage> {
+  async *#logsOfLeader(request: LogRequest, signal: AbortSignal): AsyncIterable<LogBatch> {
     const { service, transport, clock } = this.#deps;
     const deadline = startDeadline(clock, "control logs", LEADER_WAIT_MS, signal);
     let leader: PeerInfo | "self";

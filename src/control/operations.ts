@@ -1,4 +1,5 @@
-import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
+import type { LogRequest } from "../model/node/assignment.ts";
+import type { LogBatch } from "../model/node/logs.ts";
 import type { ArgsOf, NameIn, OperationTable, ResultOf } from "./operation.ts";
 import { ACCESS_OPERATIONS } from "./ops/cluster/access.ts";
 import { AUDIT_LOG_OPERATIONS } from "./ops/cluster/audit-log.ts";
@@ -73,5 +74,5 @@ export interface ControlClient<Ops extends OperationTable = CoreOperations> {
     signal: AbortSignal,
     warn?: Warn,
   ): Promise<ResultOf<Ops[K]>>;
-  logs(request: LogRequest, signal: AbortSignal): AsyncIterable<LogMessage>;
+  logs(request: LogRequest, signal: AbortSignal): AsyncIterable<LogBatch>;
 }

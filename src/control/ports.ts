@@ -1,8 +1,9 @@
 import type { ListedBackup } from "../model/answers/bucket-views.ts";
 import type { QuestionCarrier } from "../model/node/ask.ts";
-import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
+import type { LogRequest } from "../model/node/assignment.ts";
 import type { Snapshot } from "../model/node/backup-work.ts";
 import type { TableSummary } from "../model/node/data-path.ts";
+import type { LogBatch } from "../model/node/logs.ts";
 import type { Bucket, BucketAccess } from "../model/state/bucket-rows.ts";
 import type { AccountRequest } from "../model/state/edge.ts";
 import type { Cluster, NextRoot, NodeRole } from "../model/state/rows.ts";
@@ -26,7 +27,7 @@ export type Warn = (text: string) => void;
 
 /** Reads logs of tasks on any node (the leader's log broker). */
 export interface LogSource {
-  subscribe(request: LogRequest, signal: AbortSignal): AsyncIterable<LogMessage>;
+  subscribe(request: LogRequest, signal: AbortSignal): AsyncIterable<LogBatch>;
 }
 
 /** Lets the leader ask nodes over their sessions. */
@@ -121,7 +122,7 @@ export interface LeaderRequest {
 export interface LeaderTransport {
   /** Rejects with `unavailable` if nothing was sent, and with `unknown_outcome` if that is uncertain. */
   call(peer: PeerInfo, request: LeaderRequest, signal: AbortSignal): Promise<string>;
-  logs(peer: PeerInfo, request: LogRequest, from: RequestOrigin): AsyncIterable<LogMessage>;
+  logs(peer: PeerInfo, request: LogRequest, from: RequestOrigin): AsyncIterable<LogBatch>;
 }
 
 /** The row of the bucket, which may not be stored yet. */

@@ -1,6 +1,7 @@
 import { SwarmError, toSwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
+import type { LogRequest } from "../model/node/assignment.ts";
+import type { LogBatch } from "../model/node/logs.ts";
 import { IN_BATCHES } from "../model/previous-release/requests.ts";
 import type { PeerInfo } from "../raft/ports.ts";
 import type { RpcClients } from "../rpc/clients.ts";
@@ -9,7 +10,7 @@ import {
   ControlService as ControlDefinition,
 } from "../rpc/gen/swarmd/v1/control.ts";
 import type { Handlers } from "../rpc/handlers.ts";
-import { batchesOf, toLogLine } from "../rpc/log-lines.ts";
+import { decodeLines, encodeLines, resized } from "../rpc/log-lines.ts";
 import type { Access } from "../rpc/ports.ts";
 import type { NameIn, OperationTable } from "./operation.ts";
 import type { LeaderRequest, LeaderTransport, RequestOrigin } from "./ports.ts";
@@ -40,11 +41,10 @@ export function controlHandlers<Ops extends OperationTable>(
     },
     async *callStream(request, { signal }) {
       if (request.op !== LOGS_OP) throw new SwarmError("unimplemented", "no such stream");
-      const { serviceIds, taskIds, options } = JSON.parse(request.argsJson) as LogRequest;
-      const wanted = { serviceIds, taskIds, options };
-      for await (const batch of batchesOf(service.logs(wanted, callerOf(request, signal)))) {
-        yield { lines: batch.map(toLogLine) };
-      }
+      const asked = JSON.parse(request.argsJson) as LogRequest;
+      const { serviceIds, taskIds, options } = asked;
+      const batches = service.logs({ serviceIds, taskIds, options }, callerOf(request, signal));
+      for await (const batch of resized(batches)) yield encodeLines(batch, asked);
     },
   };
 }
@@ -98,7 +98,7 @@ export class RpcLeaderTransport implements LeaderTransport {
     }
   }
 
-  async *logs(peer: PeerInfo, request: LogRequest, from: RequestOrigin): AsyncIterable<LogMessage> {
+  async *logs(peer: PeerInfo, request: LogRequest, from: RequestOrigin): AsyncIterable<LogBatch> {
     const asked = {
       op: LOGS_OP,
       argsJson: JSON.stringify({ ...request, ...IN_BATCHES }),
@@ -109,11 +109,7 @@ export class RpcLeaderTransport implements LeaderTransport {
       signal: from.signal,
       nodeId: peer.nodeId,
     });
-    for await (const batch of batches) {
-      for (const { stderr, ...line } of batch.lines) {
-        yield { ...line, stream: stderr ? "stderr" : "stdout" };
-      }
-    }
+    for await (const batch of batches) yield decodeLines(batch);
   }
 }
 

@@ -2,7 +2,8 @@ import { type Clock, sleep } from "../base/clock.ts";
 import { startDeadline } from "../base/deadline.ts";
 import { isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Person } from "../model/access/person.ts";
-import type { LogMessage, LogRequest } from "../model/node/assignment.ts";
+import type { LogRequest } from "../model/node/assignment.ts";
+import type { LogBatch } from "../model/node/logs.ts";
 import { personOf } from "../model/state/access-entries.ts";
 import type { Change } from "../model/state/change.ts";
 import type { StateView } from "../model/state/view.ts";
@@ -102,7 +103,7 @@ export class ControlService<Ops extends OperationTable> {
     return this.run(op, args, from);
   }
 
-  logs(request: LogRequest, from: RequestOrigin): AsyncIterable<LogMessage> {
+  logs(request: LogRequest, from: RequestOrigin): AsyncIterable<LogBatch> {
     const source = this.#deps.logs();
     if (source === null) throw notLeader();
     checkLogs(this.#context(from), request);

@@ -4,19 +4,19 @@ import type { IdSource } from "../base/ids.ts";
 import { addTo } from "../base/lookups.ts";
 import { BIG_NS_PER_MS } from "../base/units.ts";
 import { boundedText } from "../model/api/untrusted.ts";
-import type { LogMessage, LogRequest, LogSubscription } from "../model/node/assignment.ts";
+import type { LogRequest, LogSubscription } from "../model/node/assignment.ts";
+import type { LogBatch, LogMessage } from "../model/node/logs.ts";
 import { IN_BATCHES } from "../model/previous-release/requests.ts";
 import type { Commit } from "../model/state/change.ts";
 import type { Task } from "../model/state/rows.ts";
 import { compareTaskStates, isTerminal } from "../model/state/task-state.ts";
 import type { LogChunk } from "../rpc/gen/swarmd/v1/dispatcher.ts";
 import type { StateStore } from "../state/ports.ts";
-import { decodeLogLine } from "./messages.ts";
+import { decodeLogLines } from "./messages.ts";
 import type { NodeSession } from "./node-session.ts";
 
-/** Lines that wait for one reader. A full queue slows the nodes down. */
-const MAX_QUEUED_MESSAGES = 1_000;
-const MAX_QUEUED_BYTES = 1024 * 1024;
+/** The messages of nodes that wait for one reader. A full queue slows the nodes down. */
+const MAX_QUEUED_BATCHES = 1;
 const MAX_SUBSCRIPTIONS = 500;
 /** The most errors that are reported to one reader. */
 const MAX_PROBLEMS = 50;
@@ -34,7 +34,7 @@ interface NodePart {
 interface Subscription {
   readonly id: string;
   readonly request: LogRequest;
-  readonly queue: BoundedQueue<LogMessage>;
+  readonly queue: BoundedQueue<LogBatch>;
   /** By node id. */
   readonly parts: Map<string, NodePart>;
   /** The ids of the tasks whose logs were requested. */
@@ -44,7 +44,7 @@ interface Subscription {
   /** For tasks that were resumed after a reconnect: lines up to this time are duplicates. */
   readonly resumedNs: Map<string, bigint>;
   readonly problems: string[];
-  /** Resolves when the reader has taken a line from the full queue. */
+  /** Resolves when the reader has taken a batch from the full queue. */
   room: ReturnType<typeof Promise.withResolvers<void>> | null;
 }
 
@@ -75,18 +75,14 @@ export class LogBroker {
    * finished, and with `follow` only after the services are removed or the tasks have ended. If some
    * logs could not be read, it throws at the end and names the reasons.
    */
-  async *subscribe(request: LogRequest, signal: AbortSignal): AsyncGenerator<LogMessage, void> {
+  async *subscribe(request: LogRequest, signal: AbortSignal): AsyncGenerator<LogBatch, void> {
     if (this.#subscriptions.size >= MAX_SUBSCRIPTIONS) {
       throw new SwarmError("resource_exhausted", "too many log readers; try again later");
     }
     const subscription: Subscription = {
       id: this.#deps.ids.newId(),
       request,
-      queue: new BoundedQueue({
-        maxItems: MAX_QUEUED_MESSAGES,
-        maxBytes: MAX_QUEUED_BYTES,
-        bytesOf: bytesOfLine,
-      }),
+      queue: new BoundedQueue({ maxItems: MAX_QUEUED_BATCHES }),
       parts: new Map(),
       asked: new Set(),
       lastNs: new Map(),
@@ -100,10 +96,10 @@ export class LogBroker {
     try {
       this.#ask(subscription, this.#tasksOf(request));
       this.#finishIfDone(subscription);
-      for await (const message of subscription.queue) {
+      for await (const batch of subscription.queue) {
         subscription.room?.resolve();
         subscription.room = null;
-        yield message;
+        yield batch;
       }
       if (subscription.problems.length > 0 && !signal.aborted) {
         throw new SwarmError("unavailable", incompleteText(subscription.problems));
@@ -134,17 +130,16 @@ export class LogBroker {
     if (part.waiting >= part.pending) return false;
     part.waiting += 1;
     try {
-      for (const sent of chunk.lines) {
-        if (!part.taskIds.has(sent.taskId)) return false;
-        const line = decodeLogLine(nodeId, sent);
-        if (isRepeated(subscription, line)) continue;
-        // Await only if the queue is full.
-        if (subscription.queue.push(line)) continue;
-        if (!(await enqueue(subscription, line))) return false;
-        // The node has lost its session meanwhile. It sends the rest again over the next one.
-        if (subscription.parts.get(nodeId) !== part) return false;
+      const { queue } = subscription;
+      while (queue.isFull && !queue.closed) {
+        subscription.room ??= Promise.withResolvers();
+        await subscription.room.promise;
       }
-      return true;
+      // The node has lost its session meanwhile. It sends these lines again over the next one.
+      if (subscription.parts.get(nodeId) !== part) return false;
+      const lines = decodeLogLines(nodeId, chunk);
+      if (!lines.every(({ taskId }) => part.taskIds.has(taskId))) return false;
+      return queue.push(lines.filter(line => !isRepeated(subscription, line)));
     } finally {
       part.waiting -= 1;
     }
@@ -315,28 +310,12 @@ export class LogBroker {
 
 /** Whether the reader already has the line. Otherwise records its time as the task's latest. */
 function isRepeated({ request, lastNs, resumedNs }: Subscription, line: LogMessage): boolean {
-  const atNs = BigInt(line.timestampNs);
+  const atNs = line.timestampNs;
   if (!request.options.follow || atNs === 0n) return false;
   if (atNs <= (resumedNs.get(line.taskId) ?? -1n)) return true;
   resumedNs.delete(line.taskId);
   lastNs.set(line.taskId, atNs);
   return false;
-}
-
-/** Waits for room. Returns false if the reader is gone. */
-async function enqueue(subscription: Subscription, line: LogMessage): Promise<boolean> {
-  while (!subscription.queue.push(line)) {
-    if (subscription.queue.closed) return false;
-    subscription.room ??= Promise.withResolvers();
-    await subscription.room.promise;
-  }
-  return true;
-}
-
-function bytesOfLine({ data, attrs }: LogMessage): number {
-  let bytes = data.length;
-  for (const key in attrs) bytes += key.length + (attrs[key]?.length ?? 0);
-  return bytes;
 }
 
 function addProblem({ problems }: Subscription, text: string): void {

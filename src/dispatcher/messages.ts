@@ -1,11 +1,13 @@
 import { SwarmError } from "../base/errors.ts";
 import { boundedText, fieldsOf, jsonOf, textMapOf } from "../model/api/untrusted.ts";
-import type { LogMessage, TaskStatusUpdate } from "../model/node/assignment.ts";
+import type { TaskStatusUpdate } from "../model/node/assignment.ts";
+import type { LogBatch } from "../model/node/logs.ts";
 import { readNodeDescription, readTaskStatus } from "../model/node/node-report.ts";
 import type { NodeDescription } from "../model/state/rows.ts";
 import { TASK_STATES } from "../model/state/task-state.ts";
-import type { LogLine } from "../rpc/gen/swarmd/v1/control.ts";
+import type { LogLines } from "../rpc/gen/swarmd/v1/control.ts";
 import type { Answer } from "../rpc/gen/swarmd/v1/dispatcher.ts";
+import { decodeLines } from "../rpc/log-lines.ts";
 
 /**
  * Decodes messages from nodes. A node may be compromised, so each decoder limits the size of its
@@ -23,8 +25,6 @@ const ANSWER_MAX_BYTES = 512 * 1024;
 const ADDR_MAX_BYTES = 512;
 /** The most attributes that a log driver may add to a line. */
 const MAX_LOG_ATTRS = 100;
-/** Nanoseconds since 1970, with at most as many digits as clients can show. */
-const LOG_TIMESTAMP = /^\d{1,19}$/;
 
 function parseObject(json: string, what: string, maxBytes: number): object {
   const bytes = Buffer.byteLength(json);
@@ -72,16 +72,13 @@ export function decodeStatusUpdates(updatesJson: readonly string[]): TaskStatusU
   });
 }
 
-/** Decodes one line of a log. `nodeId` comes from the connection. */
-export function decodeLogLine(nodeId: string, line: Omit<LogLine, "nodeId">): LogMessage {
-  return {
-    taskId: line.taskId,
+/** Decodes lines of a log. `nodeId` comes from the connection. */
+export function decodeLogLines(nodeId: string, lines: LogLines): LogBatch {
+  return decodeLines(lines, ({ taskId, attrs }) => ({
+    taskId,
     nodeId,
-    stream: line.stderr ? "stderr" : "stdout",
-    timestampNs: LOG_TIMESTAMP.test(line.timestampNs) ? line.timestampNs : "0",
-    data: line.data,
-    attrs: textMapOf(line.attrs, MAX_LOG_ATTRS),
-  };
+    attrs: textMapOf(attrs, MAX_LOG_ATTRS),
+  }));
 }
 
 /** The JSON answer to a question. Throws the error if the node sent one. */

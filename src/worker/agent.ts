@@ -9,9 +9,9 @@ import type {
   AgentPort,
   AssignedTask,
   AssignmentChange,
-  LogMessage,
   LogSubscription,
 } from "../model/node/assignment.ts";
+import type { LogBatch } from "../model/node/logs.ts";
 import type { Question } from "../model/node/questions.ts";
 import { PREVIOUS_ABILITIES } from "../model/previous-release/abilities.ts";
 import { taskName } from "../model/service/task-context.ts";
@@ -360,7 +360,7 @@ export class Agent implements AgentPort {
   async *readLogs(
     subscription: LogSubscription,
     signal: AbortSignal,
-  ): AsyncGenerator<LogMessage, void> {
+  ): AsyncGenerator<LogBatch, void> {
     const { executor, clock } = this.#deps;
     const sourceOf = (taskId: string): TaskLogSource =>
       this.#runners.get(taskId)?.logSource ?? "none";

@@ -5,7 +5,7 @@ import type { Hook } from "../model/service/options/hooks.ts";
 import type { NodeDescription } from "../model/state/rows.ts";
 import type { SiteAnswer, SiteCheck } from "../model/state/site-check.ts";
 import type { ContainerView, FoundContainer } from "./core/container-view.ts";
-import type { LogRecord } from "./core/log-frames.ts";
+import type { LogRecords } from "./core/log-frames.ts";
 import type { Stranger } from "./core/rivals.ts";
 import type { TaskWork } from "./core/task-work.ts";
 
@@ -136,7 +136,11 @@ export interface Executor {
    * Reads the log of a container; with `follow`, until the container ends. Lines keep their
    * newline.
    */
-  logs(containerId: string, options: LogReadOptions, signal: AbortSignal): AsyncIterable<LogRecord>;
+  logs(
+    containerId: string,
+    options: LogReadOptions,
+    signal: AbortSignal,
+  ): AsyncIterable<LogRecords>;
 }
 
 /** A process of a task, and the address at which the reverse proxy reaches the task. */

@@ -442,15 +442,15 @@ async function* follow(
   ...taskIds: string[]
 ): AsyncGenerator<string, void> {
   const lines = worker.agent?.readLogs(subscription(true, taskIds), signal) ?? [];
-  for await (const line of lines) yield new TextDecoder().decode(line.data);
+  for await (const batch of lines) yield* batch.map(({ data }) => new TextDecoder().decode(data));
 }
 
 /** Returns the lines of the tasks' logs so far, in order of time. */
 async function readAll(worker: Worker, ...taskIds: string[]): Promise<string[]> {
   const texts: string[] = [];
   const signal = new AbortController().signal;
-  for await (const line of worker.agent?.readLogs(subscription(false, taskIds), signal) ?? []) {
-    texts.push(new TextDecoder().decode(line.data));
+  for await (const batch of worker.agent?.readLogs(subscription(false, taskIds), signal) ?? []) {
+    texts.push(...batch.map(({ data }) => new TextDecoder().decode(data)));
   }
   return texts;
 }

@@ -74,7 +74,7 @@ t.test("executor conformance", async t => {
       if (kind !== "stubborn") return;
       const signal = new AbortController().signal;
       const log = { stdout: true, stderr: true, follow: true, tail: -1, sinceMs: 0 };
-      for await (const _line of executor.logs(id, log, signal)) return;
+      for await (const records of executor.logs(id, log, signal)) if (records.length > 0) return;
     },
     wait: promise => promise,
     until: async (probe, what) => void (await eventually(probe, { what })),

@@ -2,7 +2,7 @@ import type { CheckTarget } from "../../src/model/service/options/checks.ts";
 import type { NodeDescription } from "../../src/model/state/rows.ts";
 import type { SiteAnswer, SiteCheck } from "../../src/model/state/site-check.ts";
 import type { ContainerView, FoundContainer } from "../../src/worker/core/container-view.ts";
-import type { LogRecord } from "../../src/worker/core/log-frames.ts";
+import type { LogRecords } from "../../src/worker/core/log-frames.ts";
 import type { TaskWork } from "../../src/worker/core/task-work.ts";
 import type {
   ContainerRef,
@@ -100,7 +100,7 @@ export class GatedExecutor implements Executor {
     containerId: string,
     options: LogReadOptions,
     signal: AbortSignal,
-  ): AsyncIterable<LogRecord> {
+  ): AsyncIterable<LogRecords> {
     return this.#gateAll(this.#engine.logs(containerId, options, signal));
   }
 

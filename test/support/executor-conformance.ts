@@ -253,9 +253,11 @@ const CASES: Readonly<Record<string, Case>> = {
     const read = async (options: Partial<LogReadOptions>): Promise<string[]> => {
       const lines: string[] = [];
       const all = { ...ALL_LOGS, ...options };
-      for await (const line of box.executor.logs(id, all, box.signal)) {
-        t.match(line.timestampNs, /^\d{19}$/);
-        lines.push(new TextDecoder().decode(line.data));
+      for await (const records of box.executor.logs(id, all, box.signal)) {
+        for (const { timestampNs, data } of records) {
+          t.match(String(timestampNs), /^\d{19}$/);
+          lines.push(new TextDecoder().decode(data));
+        }
       }
       return lines;
     };

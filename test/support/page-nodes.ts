@@ -1,5 +1,5 @@
 import type { LogSource, NodeAsker } from "../../src/control/ports.ts";
-import type { LogMessage, LogRequest } from "../../src/model/node/assignment.ts";
+import type { LogRequest } from "../../src/model/node/assignment.ts";
 import type {
   HeardReport,
   NetworkReport,
@@ -9,6 +9,7 @@ import type {
   TableSummary,
 } from "../../src/model/node/data-path.ts";
 import type { Incident } from "../../src/model/node/incidents.ts";
+import type { LogMessage } from "../../src/model/node/logs.ts";
 import type { NodeQuestion } from "../../src/model/node/questions.ts";
 import type { NodeUsage } from "../../src/model/node/usage.ts";
 import type { VolumeReport } from "../../src/model/node/volume-work.ts";
@@ -145,14 +146,15 @@ export class PageLogs implements LogSource {
       const isSlow = i % SLOW_EVERY === 0;
       const usual = isSlow ? "<b>slow</b>: 1204 ms" : `\u001b[32mGET\u001b[0m /cart/${i} 200`;
       const text = i === 1 - OLDER_LINES ? "the <i>first</i> error" : usual;
-      yield {
+      const line: LogMessage = {
         taskId: taskIds[0] ?? "unknown",
         nodeId: "unknown",
         attrs: {},
         stream: isSlow ? "stderr" : "stdout",
-        timestampNs: String(BigInt(this.#endMs - (LOGGED - i) * LINE_EVERY_MS) * NS_PER_MS),
+        timestampNs: BigInt(this.#endMs - (LOGGED - i) * LINE_EVERY_MS) * NS_PER_MS,
         data: Buffer.from(`${text}\n`),
-      } satisfies LogMessage;
+      };
+      yield [line];
     }
     if (!options.follow) return;
     await new Promise(resolve => signal.addEventListener("abort", resolve, { once: true }));

@@ -16,7 +16,7 @@ import {
   type ContainerView,
   type FoundContainer,
 } from "../../src/worker/core/container-view.ts";
-import type { LogRecord } from "../../src/worker/core/log-frames.ts";
+import type { LogRecord, LogRecords } from "../../src/worker/core/log-frames.ts";
 import { type Stranger, writtenVolumes } from "../../src/worker/core/rivals.ts";
 import type { TaskWork } from "../../src/worker/core/task-work.ts";
 import type {
@@ -498,14 +498,12 @@ export class SimExecutor implements Executor {
     containerId: string,
     options: LogReadOptions,
     signal: AbortSignal,
-  ): AsyncGenerator<LogRecord, void> {
+  ): AsyncGenerator<LogRecords, void> {
     await this.#call("logs", CALL_MS, signal);
     const container = this.#require(containerId);
     const queue = new BoundedQueue<LogRecord>({ maxItems: WATCH_LIMIT_EVENTS });
     const sinceNs = BigInt(options.sinceMs) * 1_000_000n;
-    const lines = container.log.filter(
-      line => BigInt(line.timestampNs) >= sinceNs && options[line.stream],
-    );
+    const lines = container.log.filter(line => line.timestampNs >= sinceNs && options[line.stream]);
     const skipped = options.tail < 0 ? 0 : Math.max(0, lines.length - options.tail);
     for (const line of lines.slice(skipped)) {
       queue.push(line);
@@ -516,7 +514,7 @@ export class SimExecutor implements Executor {
     const onAbort = (): void => queue.close(signal.reason);
     signal.addEventListener("abort", onAbort, { once: true });
     try {
-      for await (const line of queue) if (options[line.stream]) yield line;
+      for await (const line of queue) if (options[line.stream]) yield [line];
     } finally {
       signal.removeEventListener("abort", onAbort);
       container.logReaders.delete(queue);
@@ -591,7 +589,7 @@ export class SimExecutor implements Executor {
   #write(container: SimContainer, line: string): void {
     const record: LogRecord = {
       stream: "stdout",
-      timestampNs: String(BigInt(this.#clock.nowMs()) * 1_000_000n),
+      timestampNs: BigInt(this.#clock.nowMs()) * 1_000_000n,
       data: new TextEncoder().encode(`${line}\n`),
       attrs: {},
     };

@@ -1,12 +1,14 @@
 import { SwarmError } from "../../base/errors.ts";
-import { BIG_NS_PER_MS, BIG_NS_PER_S, MS_PER_S } from "../../base/units.ts";
+import { BIG_NS_PER_MS, MS_PER_S } from "../../base/units.ts";
 import type { ControlClient } from "../../control/operations.ts";
 import type { ServiceSpec } from "../../model/api/service-spec.ts";
 import { badRequestAs500 } from "../../model/api/validate-errors.ts";
 import { atLeast } from "../../model/api/version.ts";
-import type { LogMessage, LogRequest } from "../../model/node/assignment.ts";
+import type { LogRequest } from "../../model/node/assignment.ts";
+import { byOrigin, type LogBatch, type LogMessage, type LogOrigin } from "../../model/node/logs.ts";
 import { readService } from "../../model/service/read-service.ts";
-import { batchesOf } from "../../rpc/log-lines.ts";
+import { resized } from "../../rpc/log-lines.ts";
+import { logTimeWriter } from "../dto/log-time.ts";
 import { toHttpError } from "../errors.ts";
 import type { Exchange } from "../exchange.ts";
 import { boolParam } from "../http/query.ts";
@@ -17,6 +19,7 @@ import type { ApiRoute } from "../route.ts";
 const STREAM_ID = { stdout: 1, stderr: 2, systemError: 3 } as const;
 const FRAME_HEADER_BYTES = 8;
 const LENGTH_OFFSET = 4;
+const EMPTY_DETAILS = Buffer.from(" ");
 const MULTIPLEXED_TYPE = "application/vnd.docker.multiplexed-stream";
 const RAW_TYPE = "application/vnd.docker.raw-stream";
 
@@ -102,34 +105,21 @@ async function send(
   options: LogRequest["options"],
 ): Promise<void> {
   const { response, query, signal, version } = exchange;
-  const { serviceIds, taskIds, serviceId, tty } = selector;
+  const { serviceIds, taskIds, tty } = selector;
   // Docker ignores `until` for services, and some clients send it all the same. So swarmd's own command line
   // uses another parameter. 0 means no limit.
   const untilMs = readSince(query.get("swarmd-until") ?? "");
-  const isInTime = ({ timestampNs }: LogMessage): boolean =>
-    untilMs === 0 || BigInt(timestampNs) / BIG_NS_PER_MS <= untilMs;
-  const lines = control.logs({ serviceIds, taskIds, options }, signal);
-  const timestamps = boolParam(query, "timestamps");
-  const details = boolParam(query, "details");
+  const endNs = BigInt(untilMs + 1) * BIG_NS_PER_MS;
+  const isInTime = ({ timestampNs }: LogMessage): boolean => untilMs === 0 || timestampNs < endNs;
+  const batches = control.logs({ serviceIds, taskIds, options }, signal);
+  const textOf = lineWriter(selector, query);
   const type = tty ? RAW_TYPE : MULTIPLEXED_TYPE;
   // Before API 1.42, the answer has no content type (moby daemon/server/router/swarm).
   response.writeHead(200, atLeast(version, 42) ? { "Content-Type": type } : {});
   response.flushHeaders();
-  const origins = new Map<string, string>();
-  const detailsOf = (line: LogMessage): string => {
-    // Without attributes from the log driver, all lines of a task have the same details, which are cached.
-    if (Object.keys(line.attrs).length > 0) return detailsText(line, serviceId);
-    return origins.getOrInsertComputed(line.taskId, () => detailsText(line, serviceId));
-  };
-  const textOf = (line: LogMessage): Buffer => {
-    const prefix =
-      (timestamps ? `${logTime(line.timestampNs)} ` : "") + (details ? `${detailsOf(line)} ` : "");
-    const text = Buffer.concat([Buffer.from(prefix), line.data]);
-    return tty ? text : frame(STREAM_ID[line.stream], text);
-  };
   try {
-    for await (const batch of batchesOf(lines)) {
-      if (!(await writeChunk(response, Buffer.concat(batch.filter(isInTime).map(textOf))))) break;
+    for await (const batch of resized(batches)) {
+      if (!(await writeChunk(response, textOf(batch.filter(isInTime))))) break;
     }
   } catch (error) {
     // The answer has begun, so the error is sent inside the stream.
@@ -140,27 +130,64 @@ async function send(
   response.end();
 }
 
+/** Returns a function that writes lines into one buffer, each with the prefixes that the query asks for. */
+function lineWriter(
+  { serviceId, tty }: Selector,
+  query: URLSearchParams,
+): (lines: LogBatch) => Buffer {
+  const timeOf = boolParam(query, "timestamps") ? logTimeWriter() : null;
+  const hasDetails = boolParam(query, "details");
+  const detailsOf = byOrigin(origin =>
+    Buffer.from(hasDetails ? `${detailsText(origin, serviceId)} ` : ""),
+  );
+  // Details are longer than most lines. With this parameter they are empty if those of the line before apply.
+  const omitsRepeats = hasDetails && boolParam(query, "swarmd-brief");
+  let previous: Buffer | undefined;
+  const sentDetailsOf = (line: LogMessage): Buffer => {
+    const details = detailsOf(line);
+    if (omitsRepeats && details === previous) return EMPTY_DETAILS;
+    previous = details;
+    return details;
+  };
+  const headerBytes = tty ? 0 : FRAME_HEADER_BYTES;
+  const timeBytes = timeOf === null ? 0 : `${timeOf(0n)} `.length;
+  return lines => {
+    const parts = lines.map(line => {
+      const details = sentDetailsOf(line);
+      return { line, details, size: timeBytes + details.length + line.data.length };
+    });
+    const text = Buffer.alloc(parts.reduce((sum, { size }) => sum + headerBytes + size, 0));
+    let at = 0;
+    for (const { line, details, size } of parts) {
+      if (!tty) writeHeader(text, at, STREAM_ID[line.stream], size);
+      at += headerBytes;
+      if (timeOf !== null) text.write(`${timeOf(line.timestampNs)} `, at, "latin1");
+      text.set(details, at + timeBytes);
+      text.set(line.data, at + timeBytes + details.length);
+      at += size;
+    }
+    return text;
+  };
+}
+
 function frame(streamId: number, data: Buffer): Buffer {
   const header = Buffer.alloc(FRAME_HEADER_BYTES);
-  header.writeUInt8(streamId, 0);
-  header.writeUInt32BE(data.length, LENGTH_OFFSET);
+  writeHeader(header, 0, streamId, data.length);
   return Buffer.concat([header, data]);
 }
 
-/** A time with nine decimals, as in Docker's logs. */
-function logTime(timestampNs: string): string {
-  const ns = BigInt(timestampNs);
-  const seconds = new Date(Number(ns / BIG_NS_PER_MS)).toISOString().slice(0, 19);
-  return `${seconds}.${(ns % BIG_NS_PER_S).toString().padStart(9, "0")}Z`;
+function writeHeader(target: Buffer, at: number, streamId: number, length: number): void {
+  target.writeUInt8(streamId, at);
+  target.writeUInt32BE(length, at + LENGTH_OFFSET);
 }
 
 /** The origin of the line and the details of its log driver, as `key=value` in order of key. */
-function detailsText(message: LogMessage, serviceId: string): string {
+function detailsText(origin: LogOrigin, serviceId: string): string {
   const all: Readonly<Record<string, string>> = {
-    ...message.attrs,
-    "com.docker.swarm.node.id": message.nodeId,
+    ...origin.attrs,
+    "com.docker.swarm.node.id": origin.nodeId,
     "com.docker.swarm.service.id": serviceId,
-    "com.docker.swarm.task.id": message.taskId,
+    "com.docker.swarm.task.id": origin.taskId,
   };
   return Object.keys(all)
     .sort()

@@ -141,8 +141,10 @@ async function endOfLog(
   const request = { serviceIds: [], taskIds: [task.id], options };
   const lines: string[] = [];
   try {
-    for await (const { data } of logs.subscribe(request, deadline.signal))
-      lines.push(new TextDecoder().decode(data).trimEnd().replaceAll("\t", " "));
+    for await (const batch of logs.subscribe(request, deadline.signal)) {
+      for (const { data } of batch)
+        lines.push(new TextDecoder().decode(data).trimEnd().replaceAll("\t", " "));
+    }
   } catch (error) {
     signal.throwIfAborted();
     lines.push(`(the log is incomplete: ${errorMessage(error)})`);

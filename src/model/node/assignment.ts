@@ -2,6 +2,7 @@ import type { ServiceSpec } from "../api/service-spec.ts";
 import type { EdgeChange } from "../state/edge.ts";
 import type { OverlayChange } from "../state/overlay.ts";
 import type { Config, NodeDescription, Secret, Task, TaskStatus } from "../state/rows.ts";
+import type { LogBatch } from "./logs.ts";
 
 /**
  * What the leader and a node exchange over their session: assignments (the tasks, secrets and network
@@ -63,17 +64,6 @@ export interface LogSubscription {
   };
 }
 
-/** One log line (or part of one) of a task's container. */
-export interface LogMessage {
-  readonly taskId: string;
-  readonly nodeId: string;
-  readonly stream: "stdout" | "stderr";
-  readonly timestampNs: string;
-  readonly data: Uint8Array;
-  /** Further attributes of the log driver ("details"). */
-  readonly attrs: Readonly<Record<string, string>>;
-}
-
 /** What a node's session with the leader needs from the agent, which runs its tasks (`worker/agent`). */
 export interface AgentPort {
   describe(): Promise<NodeDescription>;
@@ -84,8 +74,8 @@ export interface AgentPort {
   applyAssignments(changes: readonly AssignmentChange[], complete: boolean): Promise<void>;
   /** Resolves when the node's routes, tunnels and firewall rules match all assignments so far. */
   programmed(): Promise<void>;
-  /** Yields the log messages of a subscription until it ends or the signal aborts. */
-  readLogs(subscription: LogSubscription, signal: AbortSignal): AsyncIterable<LogMessage>;
+  /** Yields the log lines of a subscription until it ends or the signal aborts. */
+  readLogs(subscription: LogSubscription, signal: AbortSignal): AsyncIterable<LogBatch>;
 }
 
 /**

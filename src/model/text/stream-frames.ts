@@ -17,6 +17,11 @@ export interface StreamFrame {
 export class FrameDecoder {
   #rest: Uint8Array = new Uint8Array(0);
 
+  /** Whether the chunks so far end in the middle of a frame. */
+  get isInFrame(): boolean {
+    return this.#rest.length > 0;
+  }
+
   /** Yields the frames that are complete with this chunk. */
   *push(chunk: Uint8Array): Generator<StreamFrame, void> {
     const all = this.#rest.length === 0 ? chunk : joined(this.#rest, chunk);

@@ -147,7 +147,7 @@ export function containerView(answer: InspectAnswer): ContainerView {
 
 /** Converts an Engine timestamp to epoch ms. 0 for "never" (the year 1) and for invalid input. */
 export function epochMs(text: string): number {
-  return Math.max(0, Number(BigInt(parseTimestampNs(text) ?? "0") / BIG_NS_PER_MS));
+  return Math.max(0, Number((parseTimestampNs(text) ?? 0n) / BIG_NS_PER_MS));
 }
 
 /** One entry for each port. The Engine lists IPv4 and IPv6 separately. */

@@ -1,8 +1,9 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ContainerLogsOptions } from "dockerode";
 import { BIG_NS_PER_S, MS_PER_S } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import { engineError } from "../../engine/engine-error.ts";
-import { LogDecoder, type LogRecord } from "../core/log-frames.ts";
+import { LogDecoder, type LogRecords } from "../core/log-frames.ts";
 import type { LogReadOptions } from "../executor.ts";
 
 /** While searching for the last lines of one stream, each attempt reads this many times more lines. */
@@ -25,7 +26,7 @@ export async function* readContainerLogs(
   source: LogSource,
   options: LogReadOptions,
   signal: AbortSignal,
-): AsyncGenerator<LogRecord, void> {
+): AsyncGenerator<LogRecords, void> {
   const oneStream = !source.tty && options.stdout !== options.stderr;
   if (!oneStream || options.tail <= 0 || options.tail > MAX_WINDOW_LINES) {
     yield* read(engine, source, logQuery(options), signal);
@@ -52,17 +53,16 @@ async function lastLinesSince(
     // A `tail` of -1 reads the whole log.
     const lines = window > MAX_WINDOW_LINES ? -1 : window;
     const asked = { ...options, stdout: true, stderr: true, follow: false, tail: lines };
-    let last: string[] = [];
+    let last: bigint[] = [];
     let seen = 0;
-    for await (const { stream, timestampNs } of read(engine, source, logQuery(asked), signal)) {
-      seen += 1;
-      if (!options[stream]) continue;
-      last.push(timestampNs);
+    for await (const records of read(engine, source, logQuery(asked), signal)) {
+      seen += records.length;
+      for (const { stream, timestampNs } of records) if (options[stream]) last.push(timestampNs);
       // Only the last `tail` times are needed. Trimming in batches saves copies.
       if (last.length >= 2 * tail) last = last.slice(-tail);
     }
     const first = last.at(-tail);
-    if (first !== undefined) return BigInt(first);
+    if (first !== undefined) return first;
     const hasReadAll = lines < 0 || seen < lines;
     if (hasReadAll) return null;
   }
@@ -73,15 +73,23 @@ async function* read(
   { containerId, tty }: LogSource,
   query: ContainerLogsOptions,
   signal: AbortSignal,
-): AsyncGenerator<LogRecord, void> {
+): AsyncGenerator<LogRecords, void> {
   const id = encodeURIComponent(containerId);
   // `stream` returns a stream with or without `follow`. dockerode's types have a method for each.
   const logs = query as ContainerLogsOptions & { readonly follow: true };
   const stream = await engine.stream(docker => docker.getContainer(id).logs(logs), signal);
   const decoder = new LogDecoder({ tty });
   try {
-    for await (const chunk of stream as AsyncIterable<Uint8Array>) yield* decoder.push(chunk);
-    yield* decoder.end();
+    for await (const first of stream as AsyncIterable<Buffer>) {
+      // The Engine sends each line as a chunk. The others that have arrived are taken with the first one,
+      // after the daemon's other work has had its turn.
+      await nextTurn();
+      // A larger read would raise the stream's limit.
+      const size = Math.min(stream.readableLength, stream.readableHighWaterMark);
+      const rest = stream.read(size) as Buffer | null;
+      yield decoder.push(rest === null ? first : Buffer.concat([first, rest]));
+    }
+    yield decoder.end();
   } catch (error) {
     throw signal.aborted ? signal.reason : engineError(error, engine.socketPath);
   } finally {

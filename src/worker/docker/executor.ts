@@ -42,7 +42,7 @@ import {
   type FoundContainer,
 } from "../core/container-view.ts";
 import { HOSTS_FILE, hostsFile } from "../core/hosts-file.ts";
-import type { LogRecord } from "../core/log-frames.ts";
+import type { LogRecords } from "../core/log-frames.ts";
 import { dropsDnsOnInternal, RESOLVER_FILE, resolverFile } from "../core/resolver-file.ts";
 import type { Stranger } from "../core/rivals.ts";
 import type { TaskFile, TaskWork } from "../core/task-work.ts";
@@ -755,7 +755,7 @@ export class DockerExecutor implements Executor {
     containerId: string,
     options: LogReadOptions,
     signal: AbortSignal,
-  ): AsyncGenerator<LogRecord, void> {
+  ): AsyncGenerator<LogRecords, void> {
     const answer = await this.#inspect(containerId, signal);
     if (answer === null) throw new SwarmError("not_found", `No such container: ${containerId}`);
     const source = { containerId, tty: answer.Config.Tty };

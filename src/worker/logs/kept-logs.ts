@@ -8,7 +8,7 @@ import { BIG_NS_PER_MS, MS_PER_HOUR } from "../../base/units.ts";
 import { fieldsOf, timeOf } from "../../model/api/untrusted.ts";
 import { decodeKeptLog, KEPT_PAGE_BYTES, type KeptLine } from "../../model/node/kept-logs.ts";
 import type { Answerers } from "../../model/node/questions.ts";
-import type { LogRecord } from "../core/log-frames.ts";
+import type { LogRecords } from "../core/log-frames.ts";
 import {
   beginsCrashLoop,
   LOG_BYTES_MAX,
@@ -28,7 +28,7 @@ const EXPIRE_EVERY_MS = MS_PER_HOUR;
 
 export type EndedTask = Pick<StoredLog, "taskId" | "service" | "slot" | "hasFailed">;
 /** Reads the last lines of a container's log. */
-export type ReadTail = (lines: number, signal: AbortSignal) => AsyncIterable<LogRecord>;
+export type ReadTail = (lines: number, signal: AbortSignal) => AsyncIterable<LogRecords>;
 
 export interface KeptLogsDeps {
   /** The size of the disk, if it is known. */
@@ -179,13 +179,17 @@ async function lastLines(read: ReadTail, signal: AbortSignal): Promise<readonly 
     lines = [];
     let bytes = 0;
     let count = 0;
-    for await (const { timestampNs, stream, data } of read(window, signal)) {
-      const line: KeptLine = [timestampNs, stream, decoder.decode(data)];
-      const json = Buffer.from(`${JSON.stringify(line)}\n`);
-      lines.push({ json, atMs: Number(BigInt(timestampNs) / BIG_NS_PER_MS) });
-      count += 1;
-      bytes += json.length;
-      while (bytes > LOG_BYTES_MAX) bytes -= lines.shift()?.json.length ?? bytes;
+    for await (const records of read(window, signal)) {
+      for (const { timestampNs, stream, data } of records) {
+        const line: KeptLine = [String(timestampNs), stream, decoder.decode(data)];
+        const json = Buffer.from(`${JSON.stringify(line)}\n`);
+        lines.push({ json, atMs: Number(timestampNs / BIG_NS_PER_MS) });
+        bytes += json.length;
+      }
+      count += records.length;
+      let surplus = 0;
+      while (bytes > LOG_BYTES_MAX) bytes -= lines[surplus++]?.json.length ?? bytes;
+      lines.splice(0, surplus);
     }
     const hasReadAll = count < window;
     const hasReachedLimit = lines.length < count;

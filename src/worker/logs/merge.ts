@@ -45,30 +45,54 @@ export async function* mergeArrivals<T>(
   }
 }
 
-/** Yields items in the order of `inOrder`. Each source must have that order already. */
+/** The unread rest of a source's latest batch. */
+interface Head<T> {
+  readonly source: Source<readonly T[]>;
+  readonly batch: readonly T[];
+  at: number;
+  /** The key of the item at `at`. */
+  key: bigint;
+}
+
+/**
+ * Yields batches whose items are in the order of their keys. Each source must have that order already.
+ * A batch ends when a source must be read again.
+ */
 export async function* mergeSorted<T>(
-  sources: readonly Source<T>[],
-  inOrder: (a: T, b: T) => boolean,
-): AsyncGenerator<T, void> {
-  /** The next item of each source that has not ended. */
-  const heads: { source: Source<T>; value: T }[] = [];
-  const advance = async (source: Source<T>): Promise<void> => {
-    const result = await source.next();
-    if (!result.done) heads.push({ source, value: result.value });
+  sources: readonly Source<readonly T[]>[],
+  keyOf: (item: T) => bigint,
+): AsyncGenerator<readonly T[], void> {
+  /** The sources that have not ended. The one with the least key is the last. */
+  const heads: Head<T>[] = [];
+  const insert = (head: Head<T>): void => {
+    heads.splice(heads.findLastIndex(({ key }) => key > head.key) + 1, 0, head);
+  };
+  const advance = async (source: Head<T>["source"]): Promise<void> => {
+    for (let next = await source.next(); !next.done; next = await source.next()) {
+      const [first] = next.value;
+      if (first !== undefined)
+        return insert({ source, batch: next.value, at: 0, key: keyOf(first) });
+    }
   };
   try {
     await Promise.all(sources.map(advance));
-    while (heads.length > 0) {
-      let best = 0;
-      for (let i = 1; i < heads.length; i += 1) {
-        const earliest = heads[best];
-        const head = heads[i];
-        if (earliest && head && !inOrder(earliest.value, head.value)) best = i;
+    let merged: T[] = [];
+    for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
+      // Take the items that come before those of all other sources.
+      const limit = heads.at(-1)?.key;
+      let item = head.batch[head.at];
+      while (item !== undefined && (limit === undefined || keyOf(item) <= limit)) {
+        merged.push(item);
+        item = head.batch[++head.at];
       }
-      const [next] = heads.splice(best, 1);
-      if (next === undefined) return;
-      yield next.value;
-      await advance(next.source);
+      if (item === undefined) {
+        yield merged;
+        merged = [];
+        await advance(head.source);
+      } else {
+        head.key = keyOf(item);
+        insert(head);
+      }
     }
   } finally {
     await closeAll(sources, []);

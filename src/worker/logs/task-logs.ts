@@ -2,8 +2,9 @@ import { setMaxListeners } from "node:events";
 import { type Clock, sleep } from "../../base/clock.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../../base/errors.ts";
 import { BIG_NS_PER_MS } from "../../base/units.ts";
-import type { LogMessage, LogSubscription } from "../../model/node/assignment.ts";
-import type { LogRecord } from "../core/log-frames.ts";
+import type { LogSubscription } from "../../model/node/assignment.ts";
+import type { LogBatch, LogMessage } from "../../model/node/logs.ts";
+import type { LogRecord, LogRecords } from "../core/log-frames.ts";
 import type { Executor, LogReadOptions } from "../executor.ts";
 import { mergeArrivals, mergeSorted } from "./merge.ts";
 
@@ -42,7 +43,7 @@ export async function* readTaskLogs(
   subscription: LogSubscription,
   signal: AbortSignal,
   deps: TaskLogDeps,
-): AsyncGenerator<LogMessage, void> {
+): AsyncGenerator<LogBatch, void> {
   const reading = new AbortController();
   setMaxListeners(0, reading.signal);
   const stop = (): void => reading.abort(new SwarmError("canceled", "the reader has disconnected"));
@@ -60,7 +61,7 @@ export async function* readTaskLogs(
   );
   try {
     if (subscription.options.follow) yield* mergeArrivals(sources, stop);
-    else yield* mergeSorted(sources, isInOrder);
+    else yield* mergeSorted(sources, line => line.timestampNs);
     if (problems.length > 0) throw new SwarmError("failed_precondition", problems.join("; "));
   } catch (error) {
     if (!signal.aborted) throw error;
@@ -68,10 +69,6 @@ export async function* readTaskLogs(
     signal.removeEventListener("abort", stop);
     stop();
   }
-}
-
-function isInOrder(a: LogMessage, b: LogMessage): boolean {
-  return BigInt(a.timestampNs) <= BigInt(b.timestampNs);
 }
 
 /**
@@ -84,20 +81,21 @@ async function* readableLog(
   signal: AbortSignal,
   deps: TaskLogDeps,
   problems: string[],
-): AsyncGenerator<LogMessage, void> {
+): AsyncGenerator<LogBatch, void> {
   try {
     yield* containerLog(taskIds, subscription, signal, deps);
   } catch (error) {
     if (signal.aborted) throw error;
     const [taskId = ""] = taskIds;
     const reason = errorMessage(error);
-    if (subscription.options.follow) yield noteOf(taskId, `cannot read this log: ${reason}`, deps);
+    if (subscription.options.follow)
+      yield [noteOf(taskId, `cannot read this log: ${reason}`, deps)];
     else problems.push(`task ${deps.nameOf(taskId)}: ${reason}`);
   }
 }
 
 function noteOf(taskId: string, text: string, { clock, nodeId }: TaskLogDeps): LogMessage {
-  const timestampNs = String(BigInt(clock.nowMs()) * BIG_NS_PER_MS);
+  const timestampNs = BigInt(clock.nowMs()) * BIG_NS_PER_MS;
   const data = new TextEncoder().encode(`swarmd: ${text}\n`);
   return { taskId, nodeId, stream: "stderr", timestampNs, data, attrs: {} };
 }
@@ -108,7 +106,7 @@ async function* containerLog(
   { options }: LogSubscription,
   signal: AbortSignal,
   deps: TaskLogDeps,
-): AsyncGenerator<LogMessage, void> {
+): AsyncGenerator<LogBatch, void> {
   const [someId = ""] = taskIds;
   let source = deps.sourceOf(someId);
   const wasPending = source === "pending";
@@ -126,7 +124,7 @@ async function* containerLog(
   // tasks are no longer known, unless it has started only during this call.
   const startMs = first === 0 && !wasPending ? 0 : (runs[first]?.sinceMs ?? 0);
   const part = { ...options, sinceMs: Math.max(options.sinceMs, startMs) };
-  const read = (how: LogReadOptions): AsyncIterable<LogRecord> =>
+  const read = (how: LogReadOptions): AsyncIterable<LogRecords> =>
     deps.executor.logs(containerId, how, signal);
   const next = runs[last + 1];
   /** The task in whose run the line was written, if it was requested. Otherwise the first requested one. */
@@ -137,9 +135,11 @@ async function* containerLog(
   };
   try {
     const { nodeId } = deps;
-    for await (const record of next ? recordsBefore(next, part, read) : read(part)) {
-      const { stream, timestampNs, data, attrs } = record;
-      yield { taskId: taskIdOf(record), nodeId, stream, timestampNs, data, attrs };
+    for await (const records of next ? recordsBefore(next, part, read) : read(part)) {
+      yield records.map(record => {
+        const { stream, timestampNs, data, attrs } = record;
+        return { taskId: taskIdOf(record), nodeId, stream, timestampNs, data, attrs };
+      });
     }
   } catch (error) {
     // The container was removed meanwhile, so the log has ended.
@@ -148,27 +148,31 @@ async function* containerLog(
 }
 
 function isSinceStartOf({ sinceMs }: ContainerRun, { timestampNs }: LogRecord): boolean {
-  return BigInt(timestampNs) >= BigInt(sinceMs) * BIG_NS_PER_MS;
+  return timestampNs >= BigInt(sinceMs) * BIG_NS_PER_MS;
 }
 
 /** Yields the records before the next run. Applies `tail` itself: the Engine counts from the log's end. */
 async function* recordsBefore(
   next: ContainerRun,
   options: LogReadOptions,
-  read: (options: LogReadOptions) => AsyncIterable<LogRecord>,
-): AsyncGenerator<LogRecord, void> {
+  read: (options: LogReadOptions) => AsyncIterable<LogRecords>,
+): AsyncGenerator<LogRecords, void> {
   const { tail } = options;
-  let newest: LogRecord[] = [];
-  for await (const record of read({ ...options, follow: false, tail: -1 })) {
-    if (isSinceStartOf(next, record)) break;
+  /** The newest batches. All but the first one together have fewer than `tail` records. */
+  const kept: LogRecords[] = [];
+  let count = 0;
+  for await (const records of read({ ...options, follow: false, tail: -1 })) {
+    const end = records.findIndex(record => isSinceStartOf(next, record));
+    const before = end < 0 ? records : records.slice(0, end);
     // A negative `tail` means all lines.
-    if (tail < 0) {
-      yield record;
-      continue;
+    if (tail < 0) yield before;
+    else {
+      kept.push(before);
+      count += before.length;
+      while (kept[0] && count - kept[0].length >= tail) count -= kept.shift()?.length ?? 0;
     }
-    newest.push(record);
-    // Trimming in batches saves copies.
-    if (newest.length > 2 * tail) newest = newest.slice(newest.length - tail);
+    if (end >= 0) break;
   }
-  yield* newest.slice(Math.max(0, newest.length - tail));
+  const [oldest = [], ...newer] = kept;
+  yield* [oldest.slice(Math.max(0, count - tail)), ...newer];
 }

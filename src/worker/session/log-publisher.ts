@@ -3,7 +3,7 @@ import { toSwarmError } from "../../base/errors.ts";
 import { LinkedController } from "../../base/linked-controller.ts";
 import type { AgentPort, LogSubscription } from "../../model/node/assignment.ts";
 import type { DispatcherClient, LogChunk } from "../../rpc/gen/swarmd/v1/dispatcher.ts";
-import { batchesOf, toLogLine } from "../../rpc/log-lines.ts";
+import { encodeLines, resized } from "../../rpc/log-lines.ts";
 import { writeOne } from "../../rpc/streams.ts";
 
 const MAX_LOG_SUBSCRIPTIONS = 200;
@@ -70,9 +70,9 @@ export class LogPublisher {
     const both = ended.signal;
     let problem = "";
     try {
-      const lines = this.#agent.readLogs(subscription, both);
-      for await (const batch of batchesOf(lines, () => sleep(this.#clock, BATCH_MS))) {
-        const chunk = { subscriptionId: subscription.id, lines: batch.map(toLogLine) };
+      const batches = this.#agent.readLogs(subscription, both);
+      for await (const batch of resized(batches, () => sleep(this.#clock, BATCH_MS))) {
+        const chunk = { subscriptionId: subscription.id, ...encodeLines(batch, subscription) };
         await writeOne(upstream, { ...chunk, done: false, error: "" }, both);
       }
     } catch (error) {
@@ -86,5 +86,5 @@ export class LogPublisher {
 }
 
 function lastChunk(subscriptionId: string, error: string): LogChunk {
-  return { subscriptionId, done: true, error, lines: [] };
+  return { subscriptionId, done: true, error, lines: [], packed: undefined };
 }

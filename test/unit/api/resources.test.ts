@@ -339,11 +339,13 @@ t.test("logs have Docker's frames", async t => {
       const base = {
         taskId: "t1",
         nodeId: "n1",
-        timestampNs: "1700000000000000001",
+        timestampNs: 1700000000000000001n,
         attrs: { z: "1" },
       };
-      yield { ...base, stream: "stdout", data: Buffer.from("out\n") };
-      yield { ...base, stream: "stderr", data: Buffer.from("err\n") };
+      yield [
+        { ...base, stream: "stdout", data: Buffer.from("out\n") },
+        { ...base, stream: "stderr", data: Buffer.from("err\n") },
+      ];
       throw new SwarmError("unavailable", "node n2 is not available");
     },
   };
@@ -376,6 +378,14 @@ t.test("logs have Docker's frames", async t => {
     plain.text,
     /com\.docker\.swarm\.node\.id=n1,com\.docker\.swarm\.service\.id=[0-9a-z]{25},com\.docker\.swarm\.task\.id=t1,z=1 out/,
   );
+  const brief = frames(
+    (await ask("GET", "/services/web/logs?stdout=1&details=1&swarmd-brief=1")).text,
+  );
+  t.match(brief[0]?.[1], /task\.id=t1,z=1 out\n$/);
+  t.strictSame(brief[1], [2, " err\n"], "the same details are not repeated");
+  const until = async (time: string): Promise<number> =>
+    frames((await ask("GET", `/services/web/logs?stdout=1&swarmd-until=${time}`)).text).length;
+  t.strictSame([await until("1699999999.999"), await until("1700000000")], [1, 3]);
   const tty = { Name: "tty", TaskTemplate: { ContainerSpec: { Image: "app:1", TTY: true } } };
   await ask("POST", "/services/create", { json: tty });
   t.equal(
@@ -388,8 +398,8 @@ t.test("logs have Docker's frames", async t => {
 t.test("the log of a task is complete although the task is removed meanwhile", async t => {
   const subscribe: LogSource["subscribe"] = async function* () {
     store.put({ op: "delete", table: "tasks", id: "t1" });
-    const origin = { taskId: "t1", nodeId: "n1", timestampNs: "1", attrs: {} };
-    yield { ...origin, stream: "stdout", data: Buffer.from("last words\n") };
+    const origin = { taskId: "t1", nodeId: "n1", timestampNs: 1n, attrs: {} };
+    yield [{ ...origin, stream: "stdout", data: Buffer.from("last words\n") }];
   };
   const { ask, store } = await managerRig(t, { logs: { subscribe } });
   const row = aTask({ id: "t1", serviceId: "s", status: aStatus("complete") });

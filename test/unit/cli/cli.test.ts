@@ -607,6 +607,12 @@ t.test("the output of a command in a container ends when its reader has gone", a
   await t.rejects(output, { message: "EPIPE" });
 });
 
+t.test("output that ends in the middle of a frame is an error", async t => {
+  const source = Readable.from([Buffer.from([1, 0, 0, 0, 0, 0, 0, 9, 65])]);
+  const to = new Writable({ write: (_chunk, _encoding, done) => done() });
+  await t.rejects(splitStreams(source, { stdout: to, stderr: to }), { message: /incomplete/ });
+});
+
 t.test("a missing file is named in docker's words", async t => {
   const words = ["config", "create", "a", "/nonexistent/file"];
   const { error } = await runProgram("/none", words, addObjectCommands);

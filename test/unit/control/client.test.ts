@@ -7,7 +7,8 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { LEADER_WAIT_MS, READ_TIMEOUT_MS, WRITE_TIMEOUT_MS } from "../../../src/control/client.ts";
 import type { LeaderTransport } from "../../../src/control/ports.ts";
 import { controlHandlers, RpcLeaderTransport } from "../../../src/control/rpc.ts";
-import type { LogMessage, LogRequest } from "../../../src/model/node/assignment.ts";
+import type { LogRequest } from "../../../src/model/node/assignment.ts";
+import type { LogMessage } from "../../../src/model/node/logs.ts";
 import { type ControlRig, controlRig, SELF_ID } from "../../support/control-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 import { aNode } from "../../support/rows.ts";
@@ -321,8 +322,8 @@ t.test("log lines arrive unchanged", async t => {
     taskId: "t",
     nodeId: "n",
     stream: "stderr",
-    timestampNs: "1700000000123456789",
-    data: Buffer.from([0, 255, 10]),
+    timestampNs: 1700000000123456789n,
+    data: Uint8Array.of(0, 255, 10),
     attrs: { a: "b" },
   };
   const asked: LogRequest[] = [];
@@ -330,8 +331,7 @@ t.test("log lines arrive unchanged", async t => {
     logs: {
       subscribe: async function* (request) {
         asked.push(request);
-        yield line;
-        yield line;
+        yield [line, line];
       },
     },
   });
@@ -345,8 +345,8 @@ t.test("log lines arrive unchanged", async t => {
   const options = { stdout: true, stderr: true, follow: false, tail: -1, sinceMs: 0 };
   const request = { serviceIds: ["s"], taskIds: [], options };
   const got: LogMessage[] = [];
-  for await (const message of new RpcLeaderTransport(clients).logs(LEADER, request, user)) {
-    got.push(message);
+  for await (const batch of new RpcLeaderTransport(clients).logs(LEADER, request, user)) {
+    got.push(...batch);
   }
   t.strictSame(got, [line, line]);
   t.strictSame(asked, [request]);
@@ -423,7 +423,7 @@ t.test("followed logs go on with the next leader, without gaps and repetitions",
     stream: "stdout",
     data: Buffer.from(text),
     attrs: {},
-    timestampNs: `${BigInt(startMs + atMs) * 1_000_000n}`,
+    timestampNs: BigInt(startMs + atMs) * 1_000_000n,
   });
   const asked: (readonly [number, LogRequest["options"]])[] = [];
   const rig = controlRig({
@@ -433,10 +433,10 @@ t.test("followed logs go on with the next leader, without gaps and repetitions",
       logs: async function* ({ raftId }, { options }, { signal }) {
         asked.push([raftId, options]);
         if (raftId === 3) {
-          yield* [line(-5_000, "old"), line(1, "one"), line(2, "two")];
+          yield [line(-5_000, "old"), line(1, "one"), line(2, "two")];
           return;
         }
-        yield* [line(-5_000, "old"), line(1, "one")];
+        yield [line(-5_000, "old"), line(1, "one")];
         // Its host has lost power, which the connection does not show.
         await aborted(signal);
       },
@@ -448,8 +448,8 @@ t.test("followed logs go on with the next leader, without gaps and repetitions",
   const got: string[] = [];
   const read = async (): Promise<readonly string[]> => {
     const request = { serviceIds: ["s"], taskIds: [], options };
-    for await (const { data } of rig.client.logs(request, never)) {
-      got.push(Buffer.from(data).toString());
+    for await (const batch of rig.client.logs(request, never)) {
+      got.push(...batch.map(({ data }) => Buffer.from(data).toString()));
       if (got.length === 2) rig.raft.leaderId = 3;
     }
     return got;

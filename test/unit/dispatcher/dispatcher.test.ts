@@ -689,7 +689,7 @@ async function askedChunk(peer: Peer, data: Buffer): Promise<LogChunk> {
   const ask = peer.got.findLast(({ body }) => body?.$case === "logSubscribe")?.body;
   const json = ask?.$case === "logSubscribe" ? ask.value.subscriptionJson : "{}";
   const { id: subscriptionId } = JSON.parse(json) as { readonly id: string };
-  return { subscriptionId, done: false, error: "", lines: [logLine({ data })] };
+  return { subscriptionId, done: false, error: "", lines: [logLine({ data })], packed: undefined };
 }
 
 function logLine(fields: Partial<LogLine>): LogLine {
@@ -714,11 +714,12 @@ t.test("logs of tasks on any node", async t => {
   const request = { serviceIds: ["svc"], taskIds: [], options: READ_ALL };
   const lines: string[] = [];
   const reading = (async () => {
-    for await (const line of world.dispatcher.logs.subscribe(
+    for await (const batch of world.dispatcher.logs.subscribe(
       request,
       new AbortController().signal,
     )) {
-      lines.push(`${line.nodeId} ${line.taskId} ${Buffer.from(line.data).toString()}`);
+      for (const line of batch)
+        lines.push(`${line.nodeId} ${line.taskId} ${Buffer.from(line.data).toString()}`);
     }
   })();
   const chunk = await askedChunk(peer, Buffer.from("hello"));
@@ -739,7 +740,7 @@ t.test("logs of tasks on any node", async t => {
   t.equal(await world.dispatcher.logs.publish("n1", { ...chunk, lines: [more, foreign] }), false);
   await world.dispatcher.logs.publish("n1", { ...chunk, done: true });
   await t.rejects(reading, { message: /incomplete log stream.*node n2 is not available/ });
-  t.strictSame(lines, ["n1 t1 hello", "n1 t1 more", "n1 t1 more", "n1 t1 more"]);
+  t.strictSame(lines, ["n1 t1 hello", "n1 t1 more", "n1 t1 more"]);
   t.equal(world.dispatcher.logs.size, 0, "no subscription remains");
 });
 
@@ -758,8 +759,8 @@ t.test("a reader that follows gets each line once, also after a node has reconne
   const lines: string[] = [];
   const stop = new AbortController();
   const reading = (async () => {
-    for await (const line of world.dispatcher.logs.subscribe(request, stop.signal)) {
-      lines.push(`${line.taskId} ${Buffer.from(line.data).toString()}`);
+    for await (const batch of world.dispatcher.logs.subscribe(request, stop.signal)) {
+      for (const line of batch) lines.push(`${line.taskId} ${Buffer.from(line.data).toString()}`);
     }
   })();
   const chunk = await askedChunk(first, Buffer.from("one"));
@@ -800,7 +801,7 @@ t.test("a reader that follows gets each line once, also after a node has reconne
   t.equal(world.dispatcher.logs.size, 0, "the log ends, because its service is removed");
 });
 
-t.test("a node with long log lines must wait after a number of bytes", async t => {
+t.test("a node must wait for a slow reader of its log", async t => {
   const world = new World(assigned("t1", "n1"));
   t.teardown(() => world.end());
   const peer = world.connect("n1");
@@ -841,7 +842,8 @@ t.test("a slow reader that follows gets the log of a node that has reconnected",
   const options = { ...READ_ALL, follow: true };
   const request = { serviceIds: ["svc"], taskIds: [], options };
   const reader = logs.subscribe(request, new AbortController().signal);
-  const read = async (): Promise<string> => (await reader.next()).value?.timestampNs ?? "the end";
+  const read = async (): Promise<string> =>
+    (await reader.next()).value?.map(({ timestampNs }) => timestampNs).join() ?? "the end";
   const start = read();
   const chunk = await askedChunk(first, Buffer.alloc(900_000));
   const lineAt = (timestampNs: string): LogLine =>
@@ -856,7 +858,7 @@ t.test("a slow reader that follows gets the log of a node that has reconnected",
   second.hello();
   await eventually(() => second.kinds().includes("logSubscribe"), { what: "asked again" });
   const resumed = logs.publish("n1", { ...chunk, lines });
-  t.strictSame([await read(), await read(), await read()], ["2", "3", "4"]);
+  t.strictSame([await read(), await read()], ["2", "3,4"]);
   t.equal(await resumed, true);
   t.equal(await waiting, false, "the rest comes from the new connection");
   t.equal(await logs.publish("n1", { ...chunk, lines: [lineAt("5")] }), true);

@@ -7,7 +7,7 @@ import {
   decodeAddr,
   decodeAnswer,
   decodeDescription,
-  decodeLogLine,
+  decodeLogLines,
   decodeStatusUpdates,
 } from "../../../src/dispatcher/messages.ts";
 import type { NodeDescription, TaskStatus } from "../../../src/model/state/rows.ts";
@@ -158,11 +158,16 @@ t.test("the time of a log line is always valid", async t => {
     done: false,
     error: "",
   };
-  const timeOf = (timestampNs: string): string =>
-    decodeLogLine("n1", { ...chunk, timestampNs }).timestampNs;
-  t.equal(timeOf("1700000000000000001"), "1700000000000000001");
-  for (const wrong of ["", "x", "-1", "1e9", "9".repeat(40)]) t.equal(timeOf(wrong), "0");
-  t.match(decodeLogLine("n1", { ...chunk, timestampNs: "1" }), {
+  const lineAt = (timestampNs: string) =>
+    decodeLogLines("n1", {
+      lines: [{ ...chunk, nodeId: "n2", timestampNs }],
+      packed: undefined,
+    })[0];
+  const timeOf = (timestampNs: string): bigint | undefined => lineAt(timestampNs)?.timestampNs;
+  t.equal(timeOf("1700000000000000001"), 1700000000000000001n);
+  for (const wrong of ["", "x", "-1", "1e9", "9".repeat(40)]) t.equal(timeOf(wrong), 0n);
+  t.match(lineAt("1"), {
+    nodeId: "n1",
     stream: "stderr",
     attrs: { a: "b" },
   });

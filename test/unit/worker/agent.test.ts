@@ -768,8 +768,9 @@ t.test("logs of tasks can be read", async t => {
   const read = async (subscription: LogSubscription, stopAt: number): Promise<string[]> => {
     const stop = new AbortController();
     const lines: string[] = [];
-    for await (const line of node.agent.readLogs(subscription, stop.signal)) {
-      lines.push(`${line.taskId} ${line.nodeId} ${new TextDecoder().decode(line.data).trim()}`);
+    for await (const batch of node.agent.readLogs(subscription, stop.signal)) {
+      for (const line of batch)
+        lines.push(`${line.taskId} ${line.nodeId} ${new TextDecoder().decode(line.data).trim()}`);
       if (lines.length === stopAt) stop.abort(new Error("enough"));
     }
     return lines;
@@ -808,7 +809,7 @@ t.test("a task that never became ready has its log while it stops", async t => {
   const options = { stdout: true, stderr: true, follow: false, tail: -1, sinceMs: 0 };
   const { signal } = new AbortController();
   const log = node.agent.readLogs({ id: "s", taskIds: ["a"], options }, signal);
-  t.match(await drive(node.clock, log.next()), { done: false, value: { taskId: "a" } });
+  t.equal((await drive(node.clock, log.next())).value?.[0]?.taskId, "a");
   await node.reaches("a", "shutdown");
   await node.stop();
 });

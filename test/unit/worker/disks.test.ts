@@ -87,9 +87,9 @@ t.test("kept logs", async t => {
   let kept = open();
   const logOf = (lines: readonly string[]): ReadTail =>
     async function* (tail) {
-      const timestampNs = `${clock.nowMs()}000000`;
+      const timestampNs = BigInt(clock.nowMs()) * 1_000_000n;
       for (const line of lines.slice(-tail)) {
-        yield { stream: "stdout", timestampNs, data: Buffer.from(`${line}\n`), attrs: {} };
+        yield [{ stream: "stdout", timestampNs, data: Buffer.from(`${line}\n`), attrs: {} }];
       }
     };
   const keep = (taskId: string, service: string, read: ReadTail) =>

@@ -1,7 +1,11 @@
 import t from "tap";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import { realClock } from "../../../src/system/real.ts";
-import { LogDecoder } from "../../../src/worker/core/log-frames.ts";
+import {
+  LogDecoder,
+  type LogRecords,
+  parseTimestampNs,
+} from "../../../src/worker/core/log-frames.ts";
 import { readContainerLogs } from "../../../src/worker/docker/container-logs.ts";
 import type { LogReadOptions } from "../../../src/worker/executor.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
@@ -62,8 +66,8 @@ t.test("the last lines belong to the requested streams", async t => {
     const texts: string[] = [];
     const source = { containerId: "c", tty: false };
     const all = { ...OPTIONS, ...options };
-    for await (const { data } of readContainerLogs(engine, source, all, signal)) {
-      texts.push(new TextDecoder().decode(data).trim());
+    for await (const records of readContainerLogs(engine, source, all, signal)) {
+      texts.push(...records.map(({ data }) => new TextDecoder().decode(data).trim()));
     }
     return texts;
   };
@@ -80,6 +84,69 @@ t.test("the last lines belong to the requested streams", async t => {
   asked.splice(0);
   t.strictSame(await read({ tail: 2 }), ["l198", "l199"]);
   t.strictSame(asked, ["2"], "with both streams, one request is enough");
+});
+
+t.test("a long log arrives in batches, between which other work runs", async t => {
+  const LINES = 5_000;
+  const lines = Array.from({ length: LINES }, (_, at): Line => {
+    return { stream: "stdout", text: "x".repeat(100), at };
+  });
+  const fake = answerLike(lines, []);
+  await fake.start();
+  t.teardown(() => fake.close());
+  const engine = new DockerEngine({ socketPath: fake.socketPath }, { clock: realClock });
+  const { signal } = new AbortController();
+  const source = { containerId: "c", tty: false };
+  const batches: LogRecords[] = [];
+  let hasHadTurn = true;
+  for await (const records of readContainerLogs(engine, source, OPTIONS, signal)) {
+    if (records.length === 0) continue;
+    if (!hasHadTurn) t.fail("two batches in one turn of the event loop");
+    batches.push(records);
+    hasHadTurn = false;
+    setImmediate(() => {
+      hasHadTurn = true;
+    });
+  }
+  t.strictSame(
+    batches.flat().map(({ timestampNs }) => Number(timestampNs % 1_000_000n)),
+    lines.map(({ at }) => at),
+  );
+  t.ok(batches.length < LINES / 20, `${batches.length} batches`);
+  t.ok(batches.every(({ length }) => length < LINES / 4));
+});
+
+t.test("a log that the Engine breaks off is an error", async t => {
+  const fake = new FakeEngine();
+  fake.on("GET /containers/c/logs", (_request, response) => {
+    response.write(frame({ stream: "stdout", text: "one", at: 1 }), () => response.destroy());
+  });
+  await fake.start();
+  t.teardown(() => fake.close());
+  const engine = new DockerEngine({ socketPath: fake.socketPath }, { clock: realClock });
+  const { signal } = new AbortController();
+  const log = readContainerLogs(engine, { containerId: "c", tty: false }, OPTIONS, signal);
+  await t.rejects(Array.fromAsync(log), { code: "unavailable" });
+});
+
+t.test("each line has its own time and attributes", async t => {
+  const stamps = [
+    "2026-01-01T00:00:00.999999999Z",
+    "2026-01-01T00:00:01.000000001Z",
+    "2027-01-01T00:00:01.000000001Z",
+    "2027-01-01T00:00:01.00000000xZ",
+    "2027-01-01T00:00:0x.000000001Z",
+  ];
+  const log = stamps.map((stamp, i) => `${stamp} a=${i >> 1} text\n`).join("");
+  const records = new LogDecoder({ tty: true }).push(Buffer.from(log));
+  t.strictSame(
+    records.map(({ timestampNs }) => timestampNs),
+    stamps.map(stamp => parseTimestampNs(stamp) ?? 0n),
+  );
+  t.strictSame(
+    records.map(({ attrs }) => attrs),
+    [{ a: "0" }, { a: "0" }, { a: "1" }, {}, {}],
+  );
 });
 
 const PART = 16_384;
@@ -99,7 +166,7 @@ function decode(stream: Buffer, chunkBytes: number): string[] {
     got.push(...decoder.push(stream.subarray(at, at + chunkBytes)));
   }
   got.push(...decoder.end());
-  return got.map(({ data, timestampNs }) => `${timestampNs.slice(-1)} ${Buffer.from(data)}`);
+  return got.map(({ data, timestampNs }) => `${timestampNs % 10n} ${Buffer.from(data)}`);
 }
 
 t.test("long lines of a terminal arrive in parts, each with a time", async t => {

@@ -84,10 +84,10 @@ t.test("timestamps equal those of the platform", async t => {
   await assertProperty(
     fc.property(fc.date({ noInvalidDate: true, min: new Date(0) }), date => {
       if (date.getUTCFullYear() > 9999) return true;
-      return parseTimestampNs(date.toISOString()) === String(BigInt(date.getTime()) * 1_000_000n);
+      return parseTimestampNs(date.toISOString()) === BigInt(date.getTime()) * 1_000_000n;
     }),
   );
-  t.equal(parseTimestampNs("1970-01-01T01:00:00+01:00"), "0");
+  t.equal(parseTimestampNs("1970-01-01T01:00:00+01:00"), 0n);
   t.equal(parseTimestampNs("yesterday"), null);
 });
 

@@ -1,7 +1,9 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import * as fc from "fast-check";
 import t from "tap";
-import { mergeArrivals } from "../../../src/worker/logs/merge.ts";
+import { mergeArrivals, mergeSorted } from "../../../src/worker/logs/merge.ts";
+import { assertProperty } from "../../support/properties.ts";
 
 const LINES = 30_000;
 const MAX_GROWTH_BYTES = 5_000_000;
@@ -24,6 +26,33 @@ t.test("each source has its turn, and an error of one ends all", async t => {
   const merged = mergeArrivals([broken()], () => undefined);
   await merged.next();
   await t.rejects(merged.next(), { message: "broken" });
+});
+
+t.test("batches are merged in order, wherever they end", async () => {
+  const stepsOfBatches = fc.array(fc.array(fc.nat(3), { maxLength: 5 }), { maxLength: 5 });
+  await assertProperty(
+    fc.asyncProperty(fc.array(stepsOfBatches, { maxLength: 4 }), async all => {
+      const logs = all.map((batches, source) => {
+        let key = 0n;
+        return batches.map(steps =>
+          steps.map(step => {
+            key += BigInt(step);
+            return { source, key };
+          }),
+        );
+      });
+      const sources = logs.map(async function* (batches) {
+        yield* batches;
+      });
+      const merged = (await Array.fromAsync(mergeSorted(sources, ({ key }) => key))).flat();
+      const isSorted = merged.every(({ key }, i) => key >= (merged[i - 1]?.key ?? 0n));
+      const isWhole = logs.every((batches, i) => {
+        const [sent, got] = [batches.flat(), merged.filter(({ source }) => source === i)];
+        return got.length === sent.length && got.every((item, at) => item === sent[at]);
+      });
+      return isSorted && isWhole;
+    }),
+  );
 });
 
 t.test("a silent log beside a busy one needs no memory", async t => {

@@ -1,7 +1,8 @@
 import { EventEmitter, getEventListeners } from "node:events";
 import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
-import type { LogMessage, LogSubscription } from "../../../src/model/node/assignment.ts";
+import type { LogSubscription } from "../../../src/model/node/assignment.ts";
+import type { LogMessage } from "../../../src/model/node/logs.ts";
 import type { DispatcherClient, LogChunk } from "../../../src/rpc/gen/swarmd/v1/dispatcher.ts";
 import { realClock } from "../../../src/system/real.ts";
 import { LogPublisher } from "../../../src/worker/session/log-publisher.ts";
@@ -11,7 +12,7 @@ const LINE: LogMessage = {
   taskId: "t",
   nodeId: "n",
   stream: "stdout",
-  timestampNs: "1",
+  timestampNs: 1n,
   data: Buffer.from("line"),
   attrs: {},
 };
@@ -38,7 +39,7 @@ t.test("a long log over a slow connection leaves no listeners behind", async t =
   async function* readLogs(_subscription: LogSubscription, signal: AbortSignal) {
     for (let i = 0; i < 50; i += 1) {
       listeners.push(getEventListeners(signal, "abort").length);
-      yield LINE;
+      yield [LINE];
       const isSent = () => upstream.written.length > i && upstream.listenerCount("drain") === 0;
       await eventually(isSent, { what: "the line" });
     }
@@ -62,12 +63,12 @@ t.test("a long log over a slow connection leaves no listeners behind", async t =
 t.test("lines that arrive together share messages of a limited size", async t => {
   const upstream = new SlowUpstream();
   const client = { publishLogs: () => upstream } as unknown as DispatcherClient;
-  const data = Buffer.alloc(100_000, "x");
+  const data = Buffer.alloc(200_000, "x");
   async function* readLogs() {
-    for (let i = 0; i < 100; i += 1) yield LINE;
-    for (let i = 0; i < 7; i += 1) yield { ...LINE, data };
+    for (let i = 0; i < 100; i += 1) yield [LINE];
+    yield Array.from({ length: 7 }, () => ({ ...LINE, data }));
     await eventually(() => upstream.written.length === 3, { what: "the lines so far" });
-    yield LINE;
+    yield [LINE];
     throw new SwarmError("data_loss", "damaged");
   }
   const ended = new Promise(resolve => upstream.once("end", resolve));

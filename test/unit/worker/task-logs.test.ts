@@ -1,17 +1,17 @@
 import t from "tap";
 import { SwarmError } from "../../../src/base/errors.ts";
 import type { LogSubscription } from "../../../src/model/node/assignment.ts";
-import type { LogRecord } from "../../../src/worker/core/log-frames.ts";
+import type { LogRecords } from "../../../src/worker/core/log-frames.ts";
 import { readTaskLogs, type TaskLogDeps } from "../../../src/worker/logs/task-logs.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
 /** One line for each task. The log of `syslog` cannot be read. */
-async function* logOf(taskId: string): AsyncGenerator<LogRecord, void> {
+async function* logOf(taskId: string): AsyncGenerator<LogRecords, void> {
   if (taskId === "syslog") {
     throw new SwarmError("internal", "configured logging driver does not support reading");
   }
   const data = Buffer.from(taskId);
-  yield { stream: "stdout", timestampNs: "1", data, attrs: {} };
+  yield [{ stream: "stdout", timestampNs: 1n, data, attrs: {} }];
 }
 
 t.test("an unreadable log is named, and the others appear", async t => {
@@ -29,8 +29,8 @@ t.test("an unreadable log is named, and the others appear", async t => {
       taskIds: ["a", "syslog", "b"],
       options: { stdout: true, stderr: true, follow, tail: -1, sinceMs: 0 },
     };
-    for await (const line of readTaskLogs(subscription, new AbortController().signal, deps)) {
-      lines.push(`${line.taskId}: ${Buffer.from(line.data)}`);
+    for await (const batch of readTaskLogs(subscription, new AbortController().signal, deps)) {
+      for (const line of batch) lines.push(`${line.taskId}: ${Buffer.from(line.data)}`);
     }
   };
   const reason = "configured logging driver does not support reading";
@@ -52,10 +52,15 @@ t.test("tasks that have had one container share its log, and no line comes twice
     executor: {
       async *logs(_id, { tail, sinceMs }) {
         const last = seconds.slice(tail < 0 ? 0 : seconds.length - tail);
-        for (const second of last.filter(at => at * 1000 >= sinceMs)) {
-          const data = Buffer.from(String(second));
-          yield { stream: "stdout", timestampNs: `${second}000000000`, data, attrs: {} };
-        }
+        const records: LogRecords = last
+          .filter(second => second * 1000 >= sinceMs)
+          .map(second => ({
+            stream: "stdout",
+            timestampNs: BigInt(second) * 1_000_000_000n,
+            data: Buffer.from(String(second)),
+            attrs: {},
+          }));
+        yield* [records.slice(0, 3), [], records.slice(3)];
       },
     },
     clock: new VirtualClock(),
@@ -69,14 +74,16 @@ t.test("tasks that have had one container share its log, and no line comes twice
     const options = { stdout: true, stderr: true, follow: false, tail, sinceMs: 0 };
     const { signal } = new AbortController();
     const lines: string[] = [];
-    for await (const line of readTaskLogs({ id: "s", taskIds, options }, signal, deps))
-      lines.push(`${line.taskId}${Buffer.from(line.data)}`);
+    for await (const batch of readTaskLogs({ id: "s", taskIds, options }, signal, deps))
+      for (const line of batch) lines.push(`${line.taskId}${Buffer.from(line.data)}`);
     return lines.join(" ");
   };
   t.equal(await read(["c", "a", "b"]), "a1 a2 a11 a12 b21 b22 c31");
   t.equal(await read(["a", "b", "c"], 2), "b22 c31");
   t.equal(await read(["b"]), "b21 b22");
   t.equal(await read(["a"], 1), "a12");
+  t.equal(await read(["a"], 2), "a11 a12");
+  t.equal(await read(["a"], 9), "a1 a2 a11 a12");
   t.equal(await read(["a"], 0), "");
   t.equal(await read(["c"], 5), "c31");
 });

@@ -1,5 +1,6 @@
 import { BIG_NS_PER_MS } from "../../../base/units.ts";
-import type { LogMessage, LogSubscription } from "../../../model/node/assignment.ts";
+import type { LogSubscription } from "../../../model/node/assignment.ts";
+import type { LogMessage } from "../../../model/node/logs.ts";
 
 type LogOptions = LogSubscription["options"];
 
@@ -32,8 +33,7 @@ export class LogProgress {
   }
 
   /** Notes the line. Returns false if the reader has it already. */
-  take({ taskId, timestampNs }: LogMessage, nowMs: number): boolean {
-    const atNs = BigInt(timestampNs);
+  take({ taskId, timestampNs: atNs }: LogMessage, nowMs: number): boolean {
     // A line without a timestamp cannot be recognized as a duplicate.
     if (atNs === 0n) return true;
     if (atNs <= (this.#repeatedNs.get(taskId) ?? -1n)) return false;

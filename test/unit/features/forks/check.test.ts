@@ -165,7 +165,9 @@ class Checked extends ProjectCluster {
     };
     async function* subscribe() {
       const data = new TextEncoder().encode("PANIC: invalid page\n");
-      yield { taskId: "", nodeId: "", stream: "stderr", timestampNs: "", attrs: {}, data } as const;
+      yield [
+        { taskId: "", nodeId: "", stream: "stderr", timestampNs: 0n, attrs: {}, data },
+      ] as const;
     }
     const ids = { newId: () => this.newId() };
     return { store, clock, ids, logger: silentLogger, context, carrier, logs: { subscribe } };

@@ -54,8 +54,31 @@ export interface LogLine_AttrsEntry {
   value: string;
 }
 
+export interface LogOrigin {
+  taskId: string;
+  nodeId: string;
+  attrs: { [key: string]: string };
+}
+
+export interface LogOrigin_AttrsEntry {
+  key: string;
+  value: string;
+}
+
+/** Many log lines in one field, because a message for each line costs ten times as much to encode. */
+export interface PackedLines {
+  origins: LogOrigin[];
+  /**
+   * For each line, big-endian: the index of its origin (4 bytes), 1 for stderr or 0 (1), its time in
+   * nanoseconds since 1970 (8), the length of its data (4), and the data.
+   */
+  records: Buffer;
+}
+
+/** Has `packed` if the request has asked for it, and else `lines`. */
 export interface LogLines {
   lines: LogLine[];
+  packed: PackedLines | undefined;
 }
 
 function createBaseCallRequest(): CallRequest {
@@ -355,14 +378,202 @@ export const LogLine_AttrsEntry: MessageFns<LogLine_AttrsEntry> = {
   },
 };
 
+function createBaseLogOrigin(): LogOrigin {
+  return { taskId: "", nodeId: "", attrs: {} };
+}
+
+export const LogOrigin: MessageFns<LogOrigin> = {
+  encode(message: LogOrigin, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.taskId !== "") {
+      writer.uint32(10).string(message.taskId);
+    }
+    if (message.nodeId !== "") {
+      writer.uint32(18).string(message.nodeId);
+    }
+    globalThis.Object.entries(message.attrs).forEach(([key, value]: [string, string]) => {
+      LogOrigin_AttrsEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).join();
+    });
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LogOrigin {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLogOrigin();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.taskId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nodeId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            const entry3 = LogOrigin_AttrsEntry.decode(reader, reader.uint32());
+            if (entry3.value !== undefined) {
+              message.attrs[entry3.key] = entry3.value;
+            }
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLogOrigin_AttrsEntry(): LogOrigin_AttrsEntry {
+  return { key: "", value: "" };
+}
+
+export const LogOrigin_AttrsEntry: MessageFns<LogOrigin_AttrsEntry> = {
+  encode(message: LogOrigin_AttrsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LogOrigin_AttrsEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLogOrigin_AttrsEntry();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePackedLines(): PackedLines {
+  return { origins: [], records: Buffer.alloc(0) };
+}
+
+export const PackedLines: MessageFns<PackedLines> = {
+  encode(message: PackedLines, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.origins) {
+      LogOrigin.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.records.length !== 0) {
+      writer.uint32(18).bytes(message.records);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PackedLines {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePackedLines();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.origins.push(LogOrigin.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.records = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseLogLines(): LogLines {
-  return { lines: [] };
+  return { lines: [], packed: undefined };
 }
 
 export const LogLines: MessageFns<LogLines> = {
   encode(message: LogLines, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.lines) {
       LogLine.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.packed !== undefined) {
+      PackedLines.encode(message.packed, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -386,6 +597,14 @@ export const LogLines: MessageFns<LogLines> = {
             }
 
             message.lines.push(LogLine.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.packed = PackedLines.decode(reader, reader.uint32());
             continue;
           }
         }

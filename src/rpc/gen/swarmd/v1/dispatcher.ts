@@ -22,7 +22,7 @@ import {
   type ServiceError,
   type UntypedServiceImplementation,
 } from "@grpc/grpc-js";
-import { LogLine } from "./control.ts";
+import { LogLine, PackedLines } from "./control.ts";
 
 export const protobufPackage = "swarmd.v1";
 
@@ -189,8 +189,9 @@ export interface LogChunk {
   /** Set in the last chunk. If `error` is empty, the log is complete. */
   done: boolean;
   error: string;
-  /** The manager knows the sender, so it ignores the node ids in these lines. */
+  /** As in LogLines. The manager knows the sender, so it ignores the node ids in both. */
   lines: LogLine[];
+  packed: PackedLines | undefined;
 }
 
 export interface PublishLogsResponse {
@@ -1484,7 +1485,7 @@ export const Redirect: MessageFns<Redirect> = {
 };
 
 function createBaseLogChunk(): LogChunk {
-  return { subscriptionId: "", done: false, error: "", lines: [] };
+  return { subscriptionId: "", done: false, error: "", lines: [], packed: undefined };
 }
 
 export const LogChunk: MessageFns<LogChunk> = {
@@ -1500,6 +1501,9 @@ export const LogChunk: MessageFns<LogChunk> = {
     }
     for (const v of message.lines) {
       LogLine.encode(v!, writer.uint32(74).fork()).join();
+    }
+    if (message.packed !== undefined) {
+      PackedLines.encode(message.packed, writer.uint32(82).fork()).join();
     }
     return writer;
   },
@@ -1547,6 +1551,14 @@ export const LogChunk: MessageFns<LogChunk> = {
             }
 
             message.lines.push(LogLine.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.packed = PackedLines.decode(reader, reader.uint32());
             continue;
           }
         }
