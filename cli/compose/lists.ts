@@ -1,9 +1,9 @@
 import { errorMessage } from "../../src/base/errors.ts";
 import type { VolumeView } from "../../src/model/answers/slot-views.ts";
-import { isNamedIn } from "../../src/model/forks/rehearsal-name.ts";
 import { readService } from "../../src/model/service/read-service.ts";
 import { runsContinuously } from "../../src/model/service/role.ts";
 import { showsStop } from "../../src/model/service/stopped-spec.ts";
+import { isNamedIn } from "../../src/model/state/rehearsal-name.ts";
 import { stackOf } from "../../src/model/state/stack-names.ts";
 import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import { claimedVolumes } from "../../src/model/volumes/owners.ts";

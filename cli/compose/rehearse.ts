@@ -6,8 +6,8 @@ import type { DeployOutcome, ReleaseView } from "../../src/model/answers/stack-v
 import type { NamedSpec } from "../../src/model/api/service-spec.ts";
 import { parseDestination } from "../../src/model/forks/allowed.ts";
 import { FORK_LEASE_MS, forkedName } from "../../src/model/forks/fork.ts";
-import { rehearsalName } from "../../src/model/forks/rehearsal-name.ts";
 import { readService } from "../../src/model/service/read-service.ts";
+import { rehearsalName } from "../../src/model/state/rehearsal-name.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { realClock } from "../../src/system/real.ts";
 import { orNull } from "../client.ts";

@@ -1,4 +1,4 @@
-import { isNamedIn } from "../forks/rehearsal-name.ts";
+import { isNamedIn } from "../state/rehearsal-name.ts";
 import { releasesOf } from "../state/releases.ts";
 import type { Service, Task } from "../state/rows.ts";
 import { stackOf } from "../state/stack-names.ts";

@@ -1,6 +1,6 @@
 import type { ServiceSpec } from "../api/service-spec.ts";
-import { isNamedIn } from "../forks/rehearsal-name.ts";
 import { readService } from "../service/read-service.ts";
+import { isNamedIn } from "../state/rehearsal-name.ts";
 import type { Service } from "../state/rows.ts";
 import { stackOf } from "../state/stack-names.ts";
 import type { StateView } from "../state/view.ts";

@@ -1,4 +1,4 @@
-import { scoped, unscoped } from "../state/stack-names.ts";
+import { scoped, unscoped } from "./stack-names.ts";
 
 /**
  * The fork of a rehearsal has a name within production's, such as `shop_rehearsal-3fa2`. Rights follow names,
