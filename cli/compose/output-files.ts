@@ -1,21 +1,23 @@
 import { createHash } from "node:crypto";
-import { createReadStream, type Stats } from "node:fs";
 import {
-  chmod,
-  lchown,
-  lstat,
-  mkdir,
-  mkdtempDisposable,
-  open,
-  readdir,
-  readlink,
-  rename,
-  rm,
-  rmdir,
-} from "node:fs/promises";
+  chmodSync,
+  closeSync,
+  lchownSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  readSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  type Stats,
+} from "node:fs";
+import { mkdtempDisposable, open } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
 import { Readable } from "node:stream";
-import { orMissing } from "../../src/base/errors.ts";
+import { MIB } from "../../src/base/units.ts";
 import type { FileEntry } from "../../src/model/node/file-entry.ts";
 import { MANIFEST } from "../../src/model/project-files/fill-manifest.ts";
 import { type FileTree, isInAny, SINGLE_FILE } from "../../src/model/project-files/fill-plan.ts";
@@ -23,7 +25,10 @@ import { renamed } from "../container/archive.ts";
 import { unpack } from "../container/unpack.ts";
 import { changedOutput } from "./changed-output.ts";
 
-/** Brings what a command has written in its copy of a path to the path itself. */
+/**
+ * Brings what a command has written in its copy of a path to the path itself. Calls block where they can,
+ * which is several times quicker for small files.
+ */
 
 const STAGE_PREFIX = ".swarmd-run-";
 const STAGED = "output";
@@ -61,11 +66,11 @@ export async function takeOutput(
   const beside: [string, string][] = [];
   const seen = new Set<string>();
   const changedDirectories = new Set([dirname(stage.path)]);
-  const take = async (path: string, from: string, to: string): Promise<void> => {
+  const take = (path: string, from: string, to: string): void => {
     if (path === MANIFEST || isInAny(covered, path)) return;
     seen.add(path);
-    const [before, here] = [contentOfSent(sent.get(path)), await contentAt(to)];
-    const after = await contentAt(from, { isCompared: before !== "" || here !== "" });
+    const [before, here] = [contentOfSent(sent.get(path)), contentAt(to)];
+    const after = contentAt(from, { isCompared: before !== "" || here !== "" });
     if (after !== DIRECTORY && after === before) return;
     const isFree = to.includes(suffix) || here === after || (here === before && here !== DIRECTORY);
     // The user has removed a directory, which comes back only with something new in it.
@@ -73,14 +78,15 @@ export async function takeOutput(
     const place = isFree || (isRemoved && here === "") ? to : to + suffix;
     if (here !== after) changedDirectories.add(dirname(place));
     if (after !== DIRECTORY) {
-      if (here !== after) await replace(from, place);
+      if (here !== after) replace(from, place);
     } else {
-      if (here !== DIRECTORY) await makeDirectory(from, place);
-      for (const name of await readdir(from))
-        await take(posix.join(path, name), join(from, name), join(place, name));
-      if (isRemoved && (await readdir(place)).length === 0) {
+      if (here !== DIRECTORY) makeDirectory(from, place);
+      for (const name of readdirSync(from))
+        take(posix.join(path, name), join(from, name), join(place, name));
+      if (isRemoved && readdirSync(place).length === 0) {
         changedDirectories.delete(place);
-        return rmdir(place);
+        rmdirSync(place);
+        return;
       }
     }
     if (place !== to) beside.push([to, place]);
@@ -88,14 +94,13 @@ export async function takeOutput(
   const { archive, unchanged } = changedOutput(await openArchive(), sent);
   await unpack(archive, stage.path, renamed(STAGED));
   // The cluster's copy is removed next, so the files must be on the disk.
-  const staged = await readdir(stage.path, { recursive: true, withFileTypes: true });
+  const staged = readdirSync(stage.path, { recursive: true, withFileTypes: true });
   await syncAll(staged.flatMap(one => (one.isFile() ? join(one.parentPath, one.name) : [])));
   if (isFile) {
-    if (!unchanged.has(SINGLE_FILE))
-      await take(SINGLE_FILE, join(stage.path, STAGED, SINGLE_FILE), root);
+    if (!unchanged.has(SINGLE_FILE)) take(SINGLE_FILE, join(stage.path, STAGED, SINGLE_FILE), root);
   } else
-    for (const name of await readdir(join(stage.path, STAGED)))
-      await take(name, join(stage.path, STAGED, name), join(root, name));
+    for (const name of readdirSync(join(stage.path, STAGED)))
+      take(name, join(stage.path, STAGED, name), join(root, name));
   await syncAll(changedDirectories);
   const deleted = [...sent].flatMap(([path, { kind }]) =>
     kind === "directory" || seen.has(path) || unchanged.has(path) || isInAny(covered, path)
@@ -113,34 +118,41 @@ function contentOfSent(entry: Pick<FileEntry, "kind" | "hash"> | undefined): str
 }
 
 /** A file that is compared with nothing needs no hash. */
-async function contentAt(path: string, { isCompared = true } = {}): Promise<string> {
-  const found = await orMissing(lstat(path));
-  if (found === null) return "";
+function contentAt(path: string, { isCompared = true } = {}): string {
+  const found = lstatSync(path, { throwIfNoEntry: false });
+  if (found === undefined) return "";
   if (found.isDirectory()) return DIRECTORY;
   const hash = createHash("sha256");
   if (found.isFile() && !isCompared) return "file ";
-  if (found.isSymbolicLink()) return `link ${hash.update(await readlink(path)).digest("hex")}`;
+  if (found.isSymbolicLink()) return `link ${hash.update(readlinkSync(path)).digest("hex")}`;
   if (!found.isFile()) return "other ";
-  for await (const chunk of createReadStream(path)) hash.update(chunk);
+  const part = Buffer.allocUnsafe(Math.min(found.size + 1, MIB));
+  const file = openSync(path, "r");
+  try {
+    for (let count = readSync(file, part); count > 0; count = readSync(file, part))
+      hash.update(part.subarray(0, count));
+  } finally {
+    closeSync(file);
+  }
   return `file ${hash.digest("hex")}`;
 }
 
 /** Takes the place of a file that is as it was sent. */
-async function makeDirectory(like: string, path: string): Promise<void> {
-  await rm(path, { force: true });
-  await mkdir(path, { mode: (await lstat(like)).mode & PERMISSIONS });
+function makeDirectory(like: string, path: string): void {
+  rmSync(path, { force: true });
+  mkdirSync(path, { mode: lstatSync(like).mode & PERMISSIONS });
 }
 
-async function replace(from: string, to: string): Promise<void> {
-  const [next, old] = [await lstat(from), await orMissing(lstat(to))];
-  if (next.isFile() && old?.isFile()) await keepAccess(from, next, old);
-  await rename(from, to);
+function replace(from: string, to: string): void {
+  const [next, old] = [lstatSync(from), lstatSync(to, { throwIfNoEntry: false })];
+  if (next.isFile() && old?.isFile()) keepAccess(from, next, old);
+  renameSync(from, to);
 }
 
 /** The command has not seen the owner and the whole mode that the file has on this machine. */
-async function keepAccess(path: string, next: Stats, old: Stats): Promise<void> {
-  await chmod(path, (old.mode | (next.mode & EXECUTABLE)) & PERMISSIONS);
-  if (process.getuid?.() === 0) await lchown(path, old.uid, old.gid);
+function keepAccess(path: string, next: Stats, old: Stats): void {
+  chmodSync(path, (old.mode | (next.mode & EXECUTABLE)) & PERMISSIONS);
+  if (process.getuid?.() === 0) lchownSync(path, old.uid, old.gid);
 }
 
 function syncAll(paths: Iterable<string>): Promise<void> {
