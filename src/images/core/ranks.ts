@@ -17,7 +17,7 @@ import {
   lastTargetOf,
   releasesOf,
 } from "../../model/state/releases.ts";
-import type { Task } from "../../model/state/rows.ts";
+import type { Service, Task } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import { type StateView, specOfTask } from "../../model/state/view.ts";
 import { homesOf } from "../../model/volumes/homes.ts";
@@ -67,11 +67,11 @@ function restoredImages(view: StateView): readonly string[] {
   return imagesIn(targets.flatMap(({ services }) => services));
 }
 
-function currentImages(view: StateView): readonly string[] {
-  const ofServices = view
-    .table("services")
-    .unordered()
-    .flatMap(({ id, spec }) => [...imagesIn([spec]), ...liveImages(view, view.tasksOfService(id))]);
+function currentImages(view: StateView, services: readonly Service[]): readonly string[] {
+  const ofServices = services.flatMap(({ id, spec }) => [
+    ...imagesIn([spec]),
+    ...liveImages(view, view.tasksOfService(id)),
+  ]);
   return [...ofServices, ...restoredImages(view)];
 }
 
@@ -84,37 +84,40 @@ function rollbackTargets(releases: readonly Release[]): readonly (Release | unde
   return [current, fallbackOf(releases), lastTargetOf(before, current)];
 }
 
-function previousImages(view: StateView): readonly string[] {
-  const services = view.table("services");
+function previousImages(view: StateView, services: readonly Service[]): readonly string[] {
   const releases = view.table("releases");
   const stacks = new Set(releases.unordered().map(({ stack }) => stack));
   const targets = [...stacks].flatMap(stack => rollbackTargets(releasesOf(view, stack)));
   return imagesIn([
-    ...services.unordered().flatMap(({ previousSpec }) => previousSpec ?? []),
+    ...services.flatMap(({ previousSpec }) => previousSpec ?? []),
     ...targets.flatMap(release => release?.services ?? []),
   ]);
 }
 
 /** The images of services and of the previous release, by `keyOf`. Their last copies are never removed. */
 export function essentialImages(view: StateView): ReadonlyMap<string, string> {
-  const images = new Set([...currentImages(view), ...previousImages(view)]);
+  const services = view.table("services").unordered();
+  const images = new Set([...currentImages(view, services), ...previousImages(view, services)]);
   return new Map([...images].map(image => [keyOf(image), image]));
 }
 
 /**
  * The essential images that no running container protects from a prune, and that services need for their
- * next start: the files of projects, and the built images that only schedules run.
+ * next start: the files of projects, and the built images that only schedules run. A one-off job has no next
+ * start.
  */
 export function imagesToArchive(view: StateView): readonly string[] {
-  const specs = view
+  const services = view
     .table("services")
     .unordered()
-    .filter(({ pendingDelete }) => !pendingDelete)
-    .map(({ spec }) => spec);
+    .filter(({ spec }) => readService(spec).oneOff === null);
+  const specs = services.filter(({ pendingDelete }) => !pendingDelete).map(({ spec }) => spec);
   const running = new Set(imagesIn(specs.filter(runsContinuously)));
   const scheduled = imagesIn(specs.filter(spec => readService(spec).schedule !== null));
   return [
-    ...[...new Set([...currentImages(view), ...previousImages(view)])].filter(isFilesImage),
+    ...[...new Set([...currentImages(view, services), ...previousImages(view, services)])].filter(
+      isFilesImage,
+    ),
     ...scheduled.filter(image => isClusterImage(image) && !running.has(image)),
   ];
 }
@@ -153,7 +156,7 @@ export interface Surplus {
 export function surplusOf(view: StateView, nodeId: string, names: readonly string[]): Surplus {
   const keysOf = (images: Iterable<string>): ReadonlySet<string> => new Set([...images].map(keyOf));
   const own = keysOf(ownImages(view, nodeId));
-  const current = keysOf(currentImages(view));
+  const current = keysOf(currentImages(view, view.table("services").unordered()));
   const named = keysOf(namedImages(view));
   const essential = essentialImages(view);
   const releases = view.table("releases").unordered();

@@ -1,6 +1,7 @@
 import t from "tap";
 import { imagesToArchive, surplusOf } from "../../../src/images/core/ranks.ts";
 import { withMounts } from "../../../src/model/service/edit-spec.ts";
+import { asOneOff } from "../../../src/model/service/one-off.ts";
 import { nameOnNode } from "../../../src/model/service/options/cluster-image.ts";
 import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
 
@@ -73,5 +74,8 @@ t.test("the images that no running container protects get an archive", async t =
     await cluster.up({}, { Services });
     cluster.pass(15);
   }
+  const mounts = [{ Type: "image", Source: files(9), Target: "/in" }] as const;
+  const run = asOneOff(withMounts(projectSpec("web-run-1"), mounts), true);
+  await cluster.up({}, { Services: [run] });
   t.strictSame(imagesToArchive(cluster.store.view), [files(3), files(2), image(8)]);
 });
