@@ -1,4 +1,4 @@
-import { MIB, MS_PER_S } from "../../base/units.ts";
+import { MIB, MS_PER_MINUTE, MS_PER_S } from "../../base/units.ts";
 import * as json from "../api/decoders.ts";
 import { bytes } from "../text/amounts.ts";
 
@@ -92,7 +92,16 @@ export interface FiguresQuestion extends Period {
 /** The most subjects that one host records per minute. The busiest sites come first. */
 export const SUBJECTS_MAX = 1_000;
 export const STEPS_MAX = 360;
+const STEP_MINUTES = [1, 2, 5, 10, 15, 30];
 const VALUES_MAX = 16;
+
+/** Chooses the shortest step that gives a chart few enough points, and aligns the period's start with it. */
+export function stepsOf({ sinceMs, untilMs }: Period): Period & { readonly stepMs: number } {
+  const minutes =
+    STEP_MINUTES.find(step => untilMs - sinceMs <= step * MS_PER_MINUTE * STEPS_MAX) ?? 60;
+  const stepMs = minutes * MS_PER_MINUTE;
+  return { sinceMs: sinceMs - (sinceMs % stepMs), untilMs, stepMs };
+}
 
 function decodeValues(row: unknown): Values | null {
   if (!Array.isArray(row)) return null;

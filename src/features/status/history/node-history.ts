@@ -12,6 +12,7 @@ import {
   type Period,
   SUBJECTS_MAX,
   type SubjectRows,
+  stepsOf,
 } from "../../../model/node/figures.ts";
 import {
   decodeIncident,
@@ -24,7 +25,7 @@ import { LineFiles } from "../../../system/files/line-files.ts";
 import { LineWriter, PageReader, prefixFor, RUN_MS } from "./core/figure-lines.ts";
 import { FAILURES_APART_MS, IncidentJournal, REWRITE_MAX_MS } from "./core/incident-journal.ts";
 import { latestRecords, reachMs } from "./core/incident-views.ts";
-import { HISTORY_MS, stepsOf } from "./core/series.ts";
+import { HISTORY_MS } from "./core/series.ts";
 import { Unusual } from "./core/unusual.ts";
 
 const FILES = { keptMs: HISTORY_MS, maxFileBytes: 128 * KIB };

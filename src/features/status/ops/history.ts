@@ -8,10 +8,10 @@ import { operation } from "../../../control/operation.ts";
 import { roleOn } from "../../../model/access/projects.ts";
 import type { FiguresView, IncidentsView } from "../../../model/answers/history-views.ts";
 import { askAll } from "../../../model/node/ask.ts";
-import type { FiguresQuestion, Period } from "../../../model/node/figures.ts";
+import { type FiguresQuestion, type Period, stepsOf } from "../../../model/node/figures.ts";
 import type { AnswerTo, Question, QuestionName } from "../../../model/node/questions.ts";
 import { incidentViews } from "../history/core/incident-views.ts";
-import { HISTORY_MS, seriesOf, stepsOf } from "../history/core/series.ts";
+import { HISTORY_MS, seriesOf } from "../history/core/series.ts";
 import { logsCommand } from "../logs-command.ts";
 
 const TIMEOUT_MS = 60_000;

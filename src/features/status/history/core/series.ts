@@ -1,10 +1,8 @@
-import { MS_PER_DAY, MS_PER_MINUTE } from "../../../../base/units.ts";
+import { MS_PER_DAY } from "../../../../base/units.ts";
 import type { Series } from "../../../../model/answers/history-views.ts";
 import {
   FIGURES,
   type FiguresQuestion,
-  type Period,
-  STEPS_MAX,
   type SubjectRows,
   subjectKey,
 } from "../../../../model/node/figures.ts";
@@ -15,18 +13,9 @@ import { JoinedRow } from "./joined-row.ts";
  * value for each *step*, a period of 1 to 60 minutes.
  */
 
-const STEP_MINUTES = [1, 2, 5, 10, 15, 30];
 /** The figures of a site without requests: counts are zero, and response times are null. */
 const IDLE_SITE = FIGURES.site.map(({ unit }) => (unit === "" ? 0 : null));
 export const HISTORY_MS = 8 * MS_PER_DAY;
-
-/** Chooses the shortest step that gives a chart few enough points, and aligns the period's start with it. */
-export function stepsOf({ sinceMs, untilMs }: Period): Period & { readonly stepMs: number } {
-  const minutes =
-    STEP_MINUTES.find(step => untilMs - sinceMs <= step * MS_PER_MINUTE * STEPS_MAX) ?? 60;
-  const stepMs = minutes * MS_PER_MINUTE;
-  return { sinceMs: sinceMs - (sinceMs % stepMs), untilMs, stepMs };
-}
 
 /**
  * Joins the rows of all hosts into one series for each site, service or host. A row of the subject `proxy`
