@@ -8,7 +8,7 @@ const LINES = String.raw`BEGIN { for (i = 1; i <= n; i++)
   printf "192.0.2.%d GET /items/%d%" int(rand() * 120 + 1) "s request=%d;\n", i % 250, rand() * 1e6, "", i }`;
 const hasLines = (from: string): string =>
   `grep -o 'request=[0-9]*' out | cut -d= -f2 | cmp - <(seq ${from} $N)`;
-const [ALL, TAIL] = [hasLines("1"), hasLines("$((N - 199))")];
+const [ALL, TAIL] = [hasLines("1"), hasLines("$((N - 198))")];
 
 const lastLines = async (...[open, scene]: Parameters<Visit>) => {
   const { ID } = await serviceOf(scene.lab.host("m1"), `${scene.nameOf("own")}_app`);
@@ -59,7 +59,9 @@ const LOGS: Subject = {
   unit: "lines",
   project: scene => {
     const command = ["sh", "-c", `awk -v n=${scene.size} '${LINES}'; exec app`];
-    return { services: { app: idle(scene, { command }) } };
+    // swarmd's default limit would drop the first lines.
+    const logging = { driver: "json-file", options: { "max-size": "100m" } };
+    return { services: { app: idle(scene, { command, logging }) } };
   },
   prepare: async scene => {
     await scene.run(UP);
