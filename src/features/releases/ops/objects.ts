@@ -1,3 +1,4 @@
+import { allOf } from "../../../base/async.ts";
 import type { IdSource } from "../../../base/ids.ts";
 import { checkOperation } from "../../../control/access/rules.ts";
 import type { OperationContext } from "../../../control/context.ts";
@@ -10,6 +11,9 @@ import type { NamedSpec } from "../../../model/api/service-spec.ts";
 import { withObjectIds } from "../../../model/service/edit-spec.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { concerning } from "../core/concerning.ts";
+
+/** These share a write to the disk. Even the largest fill only a part of what Raft lets wait. */
+const OBJECTS_AT_ONCE = 25;
 
 /** Runs a part of a deployment, with the same access check as if it were a separate request. */
 async function run<Args, Result>(
@@ -63,14 +67,19 @@ export async function putObjects(
     ["secret", Secrets, new Set(InlineSecrets)],
     ["config", Configs, new Set(InlineConfigs)],
   ] as const) {
-    for (const spec of specs) {
+    const put = async (spec: (typeof specs)[number]): Promise<readonly string[]> => {
       const what = `${kind} ${spec.Name}`;
       const isInline = inline.has(spec.Name ?? "");
       const args = { id: ids.newId(), table: `${kind}s`, spec, rolls: false, isInline } as const;
       const { isNew } = await concerning(what, () =>
         run(ctx, VERSION_OPERATIONS["object.revise"], args),
       );
-      if (isNew) objects.push(what);
+      return isNew ? [what] : [];
+    };
+    for (let from = 0; from < specs.length; from += OBJECTS_AT_ONCE) {
+      const puts = specs.slice(from, from + OBJECTS_AT_ONCE).map(put);
+      await allOf(puts);
+      objects.push(...(await Promise.all(puts)).flat());
     }
   }
   return { objects, warnings };

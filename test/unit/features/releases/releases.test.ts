@@ -381,6 +381,31 @@ t.test(
   },
 );
 
+t.test("the secrets of a project do not wait for each other's writes", async t => {
+  const cluster = new ProjectCluster();
+  const { store } = cluster;
+  const submit = store.submit.bind(store);
+  let [waiting, mostWaiting] = [0, 0];
+  store.submit = async (...args) => {
+    waiting += 1;
+    mostWaiting = Math.max(mostWaiting, waiting);
+    const result = await submit(...args);
+    waiting -= 1;
+    return result;
+  };
+  const names = Array.from({ length: 60 }, (_, i) => `shop_key${i}`);
+  const Labels = { [STACK_LABEL]: "shop" };
+  const Secrets = names.map(Name => ({ Name, Labels, Data: btoa(Name) }));
+  const { objects } = await cluster.up({ web: { secret: "shop_key59" } }, { Secrets });
+  t.strictSame(
+    objects,
+    names.map(name => `secret ${name}`),
+  );
+  const stored = [...store.view.table("secrets").all()].map(({ spec }) => atob(spec.Data ?? ""));
+  t.strictSame(stored.sort(), names.toSorted());
+  t.equal(mostWaiting, 25);
+});
+
 t.test("a changed secret gets a new version, and the old one returns with a rollback", async t => {
   const cluster = new ProjectCluster();
   const up = async (content: string) => {
