@@ -72,7 +72,12 @@ function concurrentWith(
   const troubles = parts.filter(({ kind }) => kind === "slow" || kind === "errors");
   const isUnrelatedProblem = ({ kind, owner }: IncidentView): boolean =>
     kind === "problem" && owner !== "" && !troubles.some(trouble => trouble.owner === owner);
+  if (troubles.length === 0) return [];
+  // A week can have thousands of groups and of candidates, so the cheapest test comes first.
+  const sinceMs = Math.min(...troubles.map(trouble => trouble.atMs));
+  const untilMs = Math.max(...troubles.map(trouble => trouble.untilMs));
   return candidates
+    .filter(incident => incident.untilMs > sinceMs && incident.atMs <= untilMs)
     .filter(incident => troubles.some(trouble => overlap(trouble, incident)))
     .filter(incident => !parts.includes(incident) && !isUnrelatedProblem(incident))
     .slice(-MEANWHILE_MAX);
