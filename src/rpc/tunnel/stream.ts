@@ -1,5 +1,6 @@
+import { IncomingMessage, ServerResponse } from "node:http";
 import { Socket } from "node:net";
-import type { Duplex } from "node:stream";
+import type { Duplex, Readable, Writable } from "node:stream";
 import { KIB } from "../../base/units.ts";
 
 /** A socket is paused while the other one has this much left to write. */
@@ -22,8 +23,7 @@ function pipeOneWay(from: Duplex, to: Duplex, onLost: () => void): void {
     onLost();
     return;
   }
-  if (from instanceof Socket && to instanceof Socket) pipeSockets(from, to);
-  else from.pipe(to);
+  pipeBulk(from, to);
   from.on("error", onLost);
   from.on("close", () => {
     if (!from.readableEnded) onLost();
@@ -33,9 +33,22 @@ function pipeOneWay(from: Duplex, to: Duplex, onLost: () => void): void {
 /**
  * Like `pipe`, with less CPU time for bulk data. TLS delivers chunks of 16 KiB, so those of one turn of the
  * event loop share a write. Each chunk is freed once it is written. Left to the garbage collector, they
- * would make it scan the daemon's whole heap several times a second.
+ * would make it scan the daemon's whole heap several times a second. Returns a function that unpipes.
  */
-function pipeSockets(from: Socket, to: Socket): void {
+export function pipeBulk(
+  from: Duplex | IncomingMessage,
+  to: Duplex | ServerResponse,
+  { end = true } = {},
+): () => void {
+  // Other streams may share a chunk with their writer or reader.
+  const isOfSocket = (stream: object): boolean =>
+    [Socket, IncomingMessage, ServerResponse].some(kind => stream instanceof kind);
+  if (isOfSocket(from) && isOfSocket(to)) return pipeSockets(from, to, end);
+  from.pipe(to, { end });
+  return () => void from.unpipe(to);
+}
+
+function pipeSockets(from: Readable, to: Writable, end: boolean): () => void {
   const flush = (): void => to.uncork();
   const detach = (): void => {
     to.off("error", detach).off("close", detach);
@@ -61,8 +74,10 @@ function pipeSockets(from: Socket, to: Socket): void {
     .prependListener("close", detach);
   // The last bytes before a failure often say why.
   from.on("data", pass).on("error", flush).on("close", flush);
-  if (from.readableEnded) to.end();
-  else from.on("end", () => to.end()).resume();
+  if (end && from.readableEnded) to.end();
+  else if (end) from.on("end", () => to.end());
+  from.resume();
+  return detach;
 }
 
 /**

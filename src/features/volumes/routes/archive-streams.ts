@@ -5,6 +5,7 @@ import { managerOf } from "../../../api/node-state.ts";
 import { errorMessage, SwarmError } from "../../../base/errors.ts";
 import { EXPORT_HEADER } from "../../../model/api/answer-notes.ts";
 import type { JobReport, StreamJob } from "../../../model/node/volume-work.ts";
+import { pipeBulk } from "../../../rpc/tunnel/stream.ts";
 import type { VolumeOperations } from "../operations.ts";
 
 /** Helpers for routes that stream a tar archive between the client and a job on a node. */
@@ -45,7 +46,7 @@ export async function sendArchive(exchange: Exchange, job: JobRef, stream: Duple
   stream.on("data", (chunk: Buffer) => {
     bytes += chunk.length;
   });
-  stream.pipe(response, { end: false });
+  pipeBulk(stream, response, { end: false });
   try {
     await finished(stream, { writable: false });
     if ((await endOf(exchange, job)).bytes !== bytes) throw new Error("the connection was lost");

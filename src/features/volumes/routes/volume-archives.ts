@@ -2,6 +2,7 @@ import type { Exchange } from "../../../api/exchange.ts";
 import { boolParam } from "../../../api/http/query.ts";
 import { type ApiRoute, operationRoutesOf, ownRoute } from "../../../api/route.ts";
 import { BOOL, STRING, struct } from "../../../model/api/shape.ts";
+import { pipeBulk } from "../../../rpc/tunnel/stream.ts";
 import type { VolumeOperations } from "../operations.ts";
 import { endOf, openTunnel, sendArchive } from "./archive-streams.ts";
 
@@ -60,10 +61,11 @@ export const VOLUME_ARCHIVE_ROUTES = [
       });
       // The node closes the connection when it has the whole archive, or has refused it.
       const closed = new Promise(resolve => stream.once("end", resolve).once("close", resolve));
-      exchange.request.pipe(stream.resume());
+      const unpipe = pipeBulk(exchange.request, stream.resume());
       await closed;
       // Discard the rest of the body, so that a client that is still sending can get the error.
-      exchange.request.unpipe(stream).resume();
+      unpipe();
+      exchange.request.resume();
       stream.destroy();
       await endOf(exchange, job);
       return exchange.of<VolumeOperations>().run("volume.finishImport", job);
