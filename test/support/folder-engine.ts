@@ -16,6 +16,8 @@ export class FolderEngine {
   onCall: (call: string) => void = () => undefined;
   /** Called before a volume is created or removed. It may throw. */
   onVolume: (call: "create" | "remove", name: string) => unknown = () => undefined;
+  /** It has not started yet, so it lists no volumes. */
+  isStarting = false;
   /** No container is resumed before this has ended. */
   lock: Promise<unknown> = Promise.resolve();
   /** Its clock is behind the daemon's, so the end of a list of past events does not come. */
@@ -88,7 +90,10 @@ export class FolderEngine {
     };
     const docker = {
       info: async () => ({ DockerRootDir: this.#root }),
-      listVolumes: async () => ({ Volumes: [...this.volumes.values()] }),
+      listVolumes: async () => {
+        if (this.isStarting) throw new SwarmError("unavailable", "the Engine does not answer");
+        return { Volumes: [...this.volumes.values()] };
+      },
       createVolume: async ({ Name, Labels }: { Name: string; Labels: Record<string, string> }) => {
         await this.onVolume("create", Name);
         return this.folder(Name, Labels);

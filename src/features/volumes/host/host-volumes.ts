@@ -60,6 +60,8 @@ import { type UserWatch, watchUsers } from "./volume-users.ts";
 
 /** The interval at which old jobs are forgotten. */
 const TIDY_MS = 600_000;
+/** The first wait after a failed sweep at the start. It doubles, because some files can never be deleted. */
+const SWEEP_RETRY_MS = 1_000;
 /** A removal is answered after this time even if files are left, so that its request does not time out. */
 const REMOVAL_ANSWER_MS = 10_000;
 /** A pseudo stage id that makes the jobs which use shadow copies run one after another. */
@@ -173,11 +175,14 @@ export class HostVolumes {
   async run(signal: AbortSignal): Promise<void> {
     try {
       let isSwept = false;
+      let waitMs = SWEEP_RETRY_MS;
       for (;;) {
         const trash = this.#deleteFiles(inner => sweepTrash(this.#deps.engine, inner), signal);
         if (!isSwept) isSwept = await this.#sweep((_, isScratch) => isScratch, signal);
-        await trash;
-        await sleep(this.#deps.clock, TIDY_MS, signal);
+        // The Engine may not be up yet, and a volume whose removal was interrupted waits for its folder.
+        if ((await trash) === null) waitMs = TIDY_MS;
+        await sleep(this.#deps.clock, waitMs, signal);
+        waitMs = Math.min(2 * waitMs, TIDY_MS);
         this.#jobs.forgetOld();
       }
     } finally {
@@ -419,18 +424,24 @@ export class HostVolumes {
     const untilMs = clock.monoMs() + REMOVAL_ANSWER_MS;
     const detach = (): Promise<DeleteFiles> => detachWhenFree(name, this.#deps, signal);
     const rest = await volumeHold.without(name, detach, signal);
-    const deleted = this.#deleteFiles(rest, this.#stopped.signal);
+    const deleted = this.#deleteFiles(rest, this.#stopped.signal).then(problem => {
+      if (problem === null) return;
+      throw new SwarmError(
+        "failed_precondition",
+        `volume ${name} is removed, but its files still take up space: ${problem}. ` +
+          "The host keeps trying to delete them. Repeat the command to finish the removal",
+      );
+    });
     await waitAtMost(clock, Math.max(0, untilMs - clock.monoMs()), deleted, signal);
     return {};
   }
 
-  /** Never rejects, because a later sweep tries again. */
-  async #deleteFiles(work: DeleteFiles, signal: AbortSignal): Promise<void> {
-    await work(signal).catch((error: unknown) => {
-      const fields = { error: errorMessage(error) };
-      if (!signal.aborted)
-        this.#deps.logger.info("the files of removed volumes are deleted later", fields);
-    });
+  /** Logs and returns why the work has failed, or null. A later sweep tries again. */
+  async #deleteFiles(work: DeleteFiles, signal: AbortSignal): Promise<string | null> {
+    const error = await work(signal).then(() => null, errorMessage);
+    if (error !== null && !signal.aborted)
+      this.#deps.logger.warn("cannot delete the files of removed volumes", { error });
+    return error;
   }
 
   async #restore(job: RestoreJob, signal: AbortSignal): Promise<void> {

@@ -7,8 +7,11 @@ import {
   removeVolume,
   sweepTrash,
 } from "../../../../src/features/volumes/host/trash.ts";
+import type { Permitted } from "../../../../src/model/node/permitted.ts";
 import { never } from "../../../support/control-calls.ts";
+import { eventually } from "../../../support/eventually.ts";
 import { FolderEngine } from "../../../support/folder-engine.ts";
+import { VolumeNode } from "../../../support/volume-nodes.ts";
 
 /** The Engine never deletes the files of a volume itself, and none goes before it has agreed. */
 
@@ -74,6 +77,40 @@ t.test("after a crash behind it, the files go, and no other volume changes", asy
   disk.folder("data", { "swarmd.trash": "other" });
   await sweepTrash(disk.engine, never);
   t.strictSame(entries(), ["data", "data/_data"]);
+});
+
+async function aNode(t: Test): Promise<VolumeNode> {
+  const node = new VolumeNode(t.testdir());
+  t.teardown(() => node.stop());
+  await node.stop();
+  node.write("data", "old");
+  return node;
+}
+
+t.test("a removal that cannot empty its trash fails, and can be repeated", async t => {
+  const node = await aNode(t);
+  await node.restart();
+  node.disk.onVolume = (call, name) => {
+    if (call === "remove" && name !== "data") throw refusalError(500, "input/output error");
+  };
+  const question = { kind: "remove-volume", name: "data" as Permitted } as const;
+  await t.rejects(node.answer(question), /data is removed, but its files .*input\/output error/);
+  await t.resolves(node.answer(question));
+});
+
+t.test("the folder comes back soon if the Engine starts after the daemon", async t => {
+  const node = await aNode(t);
+  const { disk } = node;
+  const crashed = Promise.withResolvers<void>();
+  disk.onVolume = (call, name) =>
+    call === "remove" && name === "data" && new Promise(() => crashed.resolve());
+  void removeVolume(disk.engine, "data", never);
+  await crashed.promise;
+  disk.isStarting = true;
+  await node.restart();
+  disk.isStarting = false;
+  await eventually(() => disk.volumes.size === 1, { what: "the trash is gone" });
+  t.strictSame(node.words, { data: "old" });
 });
 
 t.test("a full disk does not prevent a removal", async t => {
