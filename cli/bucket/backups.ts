@@ -66,16 +66,20 @@ export async function showStatus(context: CliContext, flags: ListFlags): Promise
   if (lines.length > 0) throw new CliError(lines.join("\n"));
 }
 
-/** Tells the end of each. Throws if `problemOf` finds one. */
+/** How the work on one volume has ended. */
+type Outcome = { readonly done: string } | { readonly problem: string };
+
+const OUT_OF_USE: Outcome = { problem: "it is no longer backed up" };
+
+/** Tells the end of each. Throws if one has a problem. */
 async function followBackups(
   context: CliContext,
   names: readonly string[],
   timeout: string | undefined,
   way: {
     readonly isOpen: (backup: BackupRow) => boolean;
-    /** Null if the work was not done, because the volume has gone out of use. */
-    readonly problemOf: (backup: BackupRow) => string | null;
-    readonly doneText: (backup: BackupRow) => string;
+    /** `backup` is undefined if the status no longer lists the volume. */
+    readonly outcomeOf: (name: string, backup: BackupRow | undefined) => Promise<Outcome>;
   },
 ): Promise<void> {
   const open = new Set(names);
@@ -86,10 +90,10 @@ async function followBackups(
     for (const name of open) {
       const backup = backups.find(other => other.name === name);
       if (backup !== undefined && way.isOpen(backup)) continue;
+      const outcome = await way.outcomeOf(name, backup);
       open.delete(name);
-      const problem = (backup && way.problemOf(backup)) ?? "it is no longer backed up";
-      if (problem !== "") problems.push(`${name}: ${problem}`);
-      else if (backup !== undefined) context.out(`${name}: ${way.doneText(backup)}\n`);
+      if ("problem" in outcome) problems.push(`${name}: ${outcome.problem}`);
+      else context.out(`${name}: ${outcome.done}\n`);
     }
     return open.size === 0 ? null : new Pending(`the work on ${[...open].join(", ")} must end`);
   }).catch((error: unknown) => problems.push(faultText(error)));
@@ -100,23 +104,37 @@ async function followBackups(
 export async function backUp(context: CliContext, volume: string, timeout?: string): Promise<void> {
   const { backups } = await context.client().own("GET /swarmd/v1/bucket");
   const names = await context.client().own("POST /swarmd/v1/bucket/backup", { query: { volume } });
-  // A volume that is out of use leaves the planned backups when the bucket has its last copy.
-  const isUpload = (name: string): boolean =>
-    backups.some(backup => backup.name === name && backup.schedule === NOT_IN_USE);
   await followBackups(context, names, timeout, {
     isOpen: ({ isBusy = false }) => isBusy,
-    problemOf: ({ name, failure, schedule }) =>
-      failure?.message ?? (schedule === NOT_IN_USE && !isUpload(name) ? null : ""),
-    doneText: backedUpText,
+    outcomeOf: async (name, backup) => {
+      if (backup?.failure) return { problem: backup.failure.message };
+      const { unsentAtMs } = backups.find(before => before.name === name) ?? {};
+      if (unsentAtMs !== undefined) return uploadOutcome(context, name, unsentAtMs);
+      if (backup === undefined || backup.schedule === NOT_IN_USE) return OUT_OF_USE;
+      return { done: backedUpText(backup) };
+    },
   });
+}
+
+/** An upload leaves the status both when it succeeds and when it is given up, so only the bucket can tell. */
+async function uploadOutcome(context: CliContext, name: string, atMs: number): Promise<Outcome> {
+  const all = await context
+    .client()
+    .own("GET /swarmd/v1/bucket/volumes/{name}", { params: { name } });
+  const sent = all.find(backup => backup.atMs === atMs);
+  if (sent === undefined) return { problem: "its last copy has not reached the bucket" };
+  return { done: backedUpText({ last: { atMs, bytes: sent.bytes, pauseMs: 0 } }) };
 }
 
 export async function checkBucket(context: CliContext): Promise<void> {
   const names = await context.client().own("POST /swarmd/v1/bucket/check");
   await followBackups(context, names, undefined, {
     isOpen: ({ isChecking = false }) => isChecking,
-    problemOf: ({ check, schedule }) => (schedule === NOT_IN_USE ? null : (check?.problem ?? "")),
-    doneText: () => "the newest backup is complete",
+    outcomeOf: async (_, backup) => {
+      if (backup === undefined || backup.schedule === NOT_IN_USE) return OUT_OF_USE;
+      const { problem = "" } = backup.check ?? {};
+      return problem === "" ? { done: "the newest backup is complete" } : { problem };
+    },
   });
 }
 

@@ -409,7 +409,10 @@ export class BackupRun {
   async #release({ nodeId, atMs }: UnsentCopy, signal: AbortSignal): Promise<void> {
     const { store, logger } = this.#deps;
     const { names } = this.#item;
-    if (names.some(name => isCopyInUse(store.view, name))) return;
+    // The copy is still unsent if another bucket was set during its upload.
+    const isNeeded = (name: string): boolean =>
+      isCopyInUse(store.view, name) || backupOf(store.view, name)?.unsent?.atMs === atMs;
+    if (names.some(isNeeded)) return;
     const error = await failureMessage(
       this.#jobs.run(nodeId, { action: "release-copies", names, atMs }, signal),
     );

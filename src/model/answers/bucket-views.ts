@@ -28,6 +28,8 @@ export interface BackupView {
   } | null;
   /** The last attempt, if it has failed. */
   readonly failure: { readonly atMs: number; readonly message: string } | null;
+  /** Only with the schedule `not in use`: the time of the copy that the bucket does not have yet. */
+  readonly unsentAtMs?: number;
   /** When the next attempt starts. Null: none will. */
   readonly dueMs: number | null;
   /** When the backup counts as late, because two due times have passed without one. Null: never. */

@@ -38,8 +38,7 @@ export class Shop {
     await scene.found();
     await this.#user.insist(() => this.run("compose up"));
     this.write(1);
-    const body = { Address: "/bucket", Password: "password".repeat(4) };
-    await scene.client().own("POST /swarmd/v1/bucket", { body });
+    await this.setBucket("/bucket");
     await this.must("bucket backup");
     this.write(2);
     scene.bucket.isStalled = true;
@@ -47,6 +46,11 @@ export class Shop {
     assert.match(output, /^Saved the data of .* on the hosts/);
     assert.doesNotMatch(output, /warning/);
     assert.deepEqual(await this.problems(), []);
+  }
+
+  async setBucket(Address: string): Promise<void> {
+    const body = { Address, Password: "password".repeat(4) };
+    await this.scene.client().own("POST /swarmd/v1/bucket", { body });
   }
 
   run(line: string): Promise<Command> {

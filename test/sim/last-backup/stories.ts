@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { MS_PER_MINUTE } from "../../../src/base/units.ts";
-import type { Shop } from "./shop.ts";
+import { MS_PER_DAY, MS_PER_MINUTE } from "../../../src/base/units.ts";
+import { type Shop, VOLUMES } from "./shop.ts";
 
 /** What may happen between the end of `compose down` and the end of its upload. */
 
@@ -61,6 +61,50 @@ export const STORIES: Readonly<Record<string, (shop: Shop) => Promise<void>>> = 
     await shop.expectUpload();
     await shop.must("compose up");
     assert.deepEqual(shop.read(), ["", ""]);
+  },
+
+  "bucket backup waits for the copies of removed volumes": async shop => {
+    await shop.failUploads();
+    await shop.must("compose down -v");
+    assert.match((await shop.run("bucket backup")).output, /shop_data: .*refuses PUT/);
+    shop.scene.bucket.refuses = null;
+    assert.match(await shop.must("bucket backup"), /shop_data: backed up/);
+    await shop.expectUpload();
+  },
+
+  "a restore takes a copy that the bucket has, although the state lacks that": async shop => {
+    // The upload fails after it has written its receipt.
+    Object.assign(shop.scene.bucket, { isStalled: false, refuses: "DELETE" });
+    await shop.scene.eventually(async () => {
+      const problems = (await shop.problems()).join("\n");
+      for (const name of VOLUMES) assert.match(problems, new RegExp(`${name} .*refuses DELETE`));
+    });
+    const [, at] = /compose .*restore --at (\S+)/.exec(await shop.must("compose up")) ?? [];
+    shop.write(3);
+    await shop.must(`compose restore --yes --at ${at}`);
+    assert.deepEqual(shop.read(), ["1,2", "1,2"]);
+  },
+
+  "another bucket is set after a failed upload": async shop => {
+    await shop.failUploads();
+    shop.scene.bucket.refuses = null;
+    await shop.setBucket("/other");
+    await shop.expectUpload();
+  },
+
+  "another bucket is set during the upload": async shop => {
+    await shop.setBucket("/other");
+    await shop.expectUpload();
+  },
+
+  "a copy that is given up is no success": async shop => {
+    await shop.failUploads();
+    for (const name of shop.shadowCopies) shop.home.volumes.byName.delete(name);
+    for (const machine of shop.scene.machines) machine.setClock(MS_PER_DAY + MS_PER_MINUTE);
+    shop.scene.bucket.refuses = null;
+    const { code, output } = await shop.run("bucket backup");
+    assert.match(output, /shop_data: its last copy has not reached the bucket/);
+    assert.equal(code, 1);
   },
 
   "a copy that somebody has removed is a problem": async shop => {

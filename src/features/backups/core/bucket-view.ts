@@ -100,6 +100,7 @@ function uploadView(view: StateView, bucket: Bucket, row: Backup, nowMs: number)
     pauseLimitMs: 0,
     last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
     failure: failure && { atMs: failure.atMs, message: failure.message },
+    ...(unsent && { unsentAtMs: unsent.atMs }),
     dueMs: bucket.isPaused ? null : retryMs,
     lateAtMs: null,
     isBusy: !bucket.isPaused && (row.isRequested || failure === null),

@@ -58,6 +58,8 @@ export async function awaitUploads(
   if (held.length > 0 && isUploading())
     await ctx.waitFor(["backups", "nodes"], () => !isUploading(), UPLOAD_WAIT_MS);
   for (const copy of held.filter(rowIfUnsent)) {
+    // The row may lag behind the bucket, as in a state that was backed up during the upload.
+    if ((await backupsOf(ctx, copy.name)).some(backup => backup.atMs === copy.atMs)) continue;
     const host = hostOf(view, copy.nodeId);
     const text = `the last backup of ${copy.name} has not reached the bucket from ${host}`;
     if (isNamedBy(atMs, copy.atMs)) refuse(`${text}: see swarmd bucket status, and try again`);

@@ -18,6 +18,7 @@ import { askAll } from "../../../model/node/ask.ts";
 import { BACKUP_LABEL, OFF } from "../../../model/service/options/backup.ts";
 import { DATA_LABEL } from "../../../model/service/options/data.ts";
 import {
+  type Backup,
   type BackupFields,
   BUCKET_ID,
   type Bucket,
@@ -34,6 +35,7 @@ import { readyNodes } from "../../volumes/ops/volume-reports.ts";
 import { checkAccess } from "../core/address.ts";
 import { bucketView, newBackup } from "../core/bucket-view.ts";
 import { unsavedData } from "../core/coverage.ts";
+import { neededCopy } from "../core/needed-copies.ts";
 import { hasSchedule } from "../core/projects.ts";
 import { writerOf } from "../core/receipts.ts";
 import { projectsWithBackups, requestStarts, startCheckViews } from "../core/start-checks.ts";
@@ -99,8 +101,21 @@ function shownStatus(asked: Asked, bucket: BucketView): BucketView {
   };
 }
 
-function deletions(view: StateView): readonly Change[] {
-  return [...view.table("backups").all()].map(({ id }) => ({ op: "delete", table: "backups", id }));
+/** The rows whose held copy a release or a `down` relies on. */
+function withNeededCopy(view: StateView): readonly Backup[] {
+  return [...view.table("backups").all()].filter(row => neededCopy(view, row) !== null);
+}
+
+/**
+ * Replaces the row by one that knows nothing of the old bucket, but still has its held copy. It is a new
+ * row, so that a run for the old bucket cannot record its result there.
+ */
+function carryOver({ id, unsent, copy, removedAtMs }: Backup, nowMs: number): readonly Change[] {
+  const kept = { unsent: unsent ?? null, copy: copy ?? null, ...(removedAtMs && { removedAtMs }) };
+  return [
+    { op: "delete", table: "backups", id },
+    { op: "create", table: "backups", row: { ...newBackup(id, nowMs), ...kept } },
+  ];
 }
 
 /**
@@ -171,7 +186,7 @@ async function setBucket(
       const force = true; // The last writer was checked above.
       await ctx.catalog.takeOver({ ...row, createdAtMs: ctx.nowMs }, force, signal);
     }
-    await removeBucket(ctx);
+    await removeBucket(ctx, { keepsCopies: true });
     await ctx.submit([{ op: "create", table: "bucket", row }]);
   });
   const ids = readyNodes(ctx).map(({ id }) => id);
@@ -186,8 +201,11 @@ async function setBucket(
   return { unableNodes: silent.size };
 }
 
-/** Unsets the bucket. Its row is deleted before the backups' rows, so that the leader adds none meanwhile. */
-async function removeBucket(ctx: OperationContext): Promise<None> {
+/**
+ * Unsets the bucket. Its row is deleted before the backups' rows, so that the leader adds none meanwhile.
+ * With `keepsCopies`, the held copies that are needed stay for the next bucket.
+ */
+async function removeBucket(ctx: OperationContext, { keepsCopies = false } = {}): Promise<None> {
   const { view } = ctx;
   if (bucketOf(view)) {
     // STORED(0.3): a bucket that was set by that release has its own writer id, which must be preserved.
@@ -197,7 +215,18 @@ async function removeBucket(ctx: OperationContext): Promise<None> {
       { op: "delete", table: "bucket", id: BUCKET_ID },
     ]);
   }
-  await submitInParts(ctx, deletions(view));
+  const carried = new Set<string>();
+  for (const row of withNeededCopy(view)) {
+    if (keepsCopies) {
+      await ctx.submit(carryOver(row, ctx.nowMs));
+      carried.add(row.id);
+    } else ctx.warn(`the last backup of ${row.id} has not reached the bucket, and is discarded`);
+  }
+  const others = [...view.table("backups").all()].filter(({ id }) => !carried.has(id));
+  await submitInParts(
+    ctx,
+    others.map(({ id }): Change => ({ op: "delete", table: "backups", id })),
+  );
   return {};
 }
 
@@ -266,9 +295,7 @@ async function requestBackup(
   if (names.length === 0)
     refuse(`the labels ${BACKUP_LABEL} of its service exclude volume ${name}`);
   await submitInParts(ctx, patchBackups(ctx, names, { isRequested: true }));
-  // A removed volume leaves the status with its last upload, so no client could see that succeed.
-  const staying = [...listed.filter(hasSchedule), ...unusedBackups(ctx.view)];
-  return names.filter(one => staying.some(backup => backup.name === one));
+  return names;
 }
 
 async function requestCheck(ctx: OperationContext): Promise<readonly string[]> {

@@ -401,3 +401,15 @@ t.test("the weekly start stays until it is turned off, which forgets its results
   await client.call("bucket.set", { ...ACCESS, address: "/mnt/other", startsWeekly: false }, never);
   t.strictSame([stored()?.startsWeekly, stored()?.startChecks], [false, []]);
 });
+
+t.test("a held copy stays for another bucket, and `unset` warns that it is discarded", async t => {
+  const { store, client, warn, warnings } = await world();
+  const unsent = { nodeId: "w1", atMs: 3, isBeforeDown: true } as const;
+  const kept = { unsent, removedAtMs: [4] };
+  const last = { atMs: 2, bytes: 1, pauseMs: 0, generation: 1 };
+  store.put({ op: "create", table: "backups", row: { ...newBackup("old", 1), ...kept, last } });
+  await client.call("bucket.set", { ...ACCESS, address: "/mnt/other" }, never, warn);
+  t.match([...store.view.table("backups").all()], exactly([{ id: "old", ...kept, last: null }]));
+  await client.call("bucket.unset", {}, never, warn);
+  t.strictSame(warnings, ["the last backup of old has not reached the bucket, and is discarded"]);
+});
