@@ -131,34 +131,38 @@ async function play(world: World, way: Way, histories: readonly ValueOf<typeof h
 const only = (action: Step["action"], first = 0, second = 0): Step[] => [
   { action, first, second, name: "a" },
 ];
-const after = (...late: Step[][]): ValueOf<typeof history> => ({
-  early: [only("writeMapped"), [], []],
+const around = (early: Step[], ...late: Step[][]): ValueOf<typeof history> => ({
+  early: [early, [], []],
   late: late.flat(),
   isClockSetBack: true,
 });
 
-/** Writes to files that are only mapped, only open, or closed; and a swap that is undone after the copy. */
+/** Histories that chance seldom finds. Entries are counted in the order of their paths. */
 const EXAMPLES: [ValueOf<typeof history>[]][] = [
-  [[after(only("writeMapped"), only("close"), only("unmap", 1))]],
-  [[after(only("writeMapped"), only("close"), only("unmap"))]],
-  [
-    [
-      after(only("swapDirectories", 1, 2)),
-      { ...after(), early: [only("swapDirectories", 1, 2), [], []] },
-    ],
-  ],
+  // A write to files that are only mapped or only open, and to one that is then closed.
+  [[around(only("writeMapped"), only("writeMapped"), only("close"), only("unmap", 1))]],
+  [[around(only("writeMapped"), only("writeMapped"), only("close"), only("unmap"))]],
+  // Only the top directory changes.
+  [[around([], only("chown"))]],
+  // Two hard links become separate files.
+  [[around([], only("replace", 3))]],
+  // A hard link comes in with a directory, by way of a new one.
+  [[around(only("link", 1, 5), only("mkdir", 0, 3), only("renameDirectory", 4, 4))]],
+  // A swap is undone after the copy.
+  [[around([], only("swapDirectories", 1, 3)), around(only("swapDirectories", 1, 3))]],
 ];
 
-for (const [what, type, way, stillFiles, numRuns] of [
-  ["a shadow copy on ext4", "ext4", paused(false), 1, 25],
-  ["a move from ext4", "ext4", moved, 1, 10],
-  ["a clone on XFS", "xfs", paused(true), 1_000, 8],
-  ["a shadow copy on btrfs", "btrfs", paused(false), 1, 8],
+for (const [what, type, way, stillFiles, generated] of [
+  ["a shadow copy on ext4", "ext4", paused(false), 1, 20],
+  ["a move from ext4", "ext4", moved, 1, 6],
+  ["a clone on XFS", "xfs", paused(true), 1_000, 5],
+  ["a shadow copy on btrfs", "btrfs", paused(false), 1, 5],
 ] as const) {
   t.test(`${what} equals its source`, { skip: unavailable(type) }, async t => {
     const own = world(t, type, stillFiles);
     const histories = fc.array(history, { minLength: 1, maxLength: 2 });
     const property = fc.asyncProperty(histories, some => play(own, way, some));
+    const numRuns = EXAMPLES.length + generated;
     await t.resolves(assertProperty(property, { numRuns, examples: EXAMPLES }));
   });
 }

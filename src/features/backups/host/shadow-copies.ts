@@ -16,7 +16,6 @@ import { isDirectory, readDirectory } from "../../../model/volumes/directories.t
 import { copyManifest } from "../../project-files/host/manifest-place.ts";
 import { findDirectory } from "../../volumes/host/directories.ts";
 import type { DirectoryOptions } from "../../volumes/host/directory-restore.ts";
-import { listAndFlush } from "../../volumes/host/file-list.ts";
 import { type Engine, folderOf, isEmptyFolder } from "../../volumes/host/folders.ts";
 import { bytesOf, needRoom } from "../../volumes/host/measure.ts";
 import { PausedCopy } from "../../volumes/host/paused-copy.ts";
@@ -245,7 +244,7 @@ export class ShadowCopies {
         rest: await PausedCopy.start({ ...copy, isClone }, clock, signal),
       };
     // This is the only round, so only files that have vanished may be missing.
-    await copyFolder(copy, "vanished", signal, listAndFlush(from, signal));
+    await copyFolder(copy, "vanished", signal);
     return { from, to, origin, rest: null };
   }
 }

@@ -4,7 +4,7 @@ import { finished } from "node:stream/promises";
 import type { Clock } from "../../../base/clock.ts";
 import { flush } from "../../../system/files/durable.ts";
 import type { InodeKey } from "./file-events.ts";
-import { listAndFlush, removeLists } from "./file-list.ts";
+import { removeLists } from "./file-list.ts";
 import { Journal } from "./journal.ts";
 import { openInodes } from "./open-inodes.ts";
 import { outputOf, recordsOf, runProgram, WITH_DAEMON } from "./programs.ts";
@@ -76,7 +76,7 @@ export class PausedCopy implements AsyncDisposable {
   }
 
   async #rsync(signal: AbortSignal): Promise<Outcome> {
-    const list = this.#journal?.list(signal) ?? listAndFlush(this.#copy.from, signal);
+    const list = this.#journal?.list(signal);
     return (await copyFolder(this.#copy, "any", signal, list)) ? "whole" : "partial";
   }
 

@@ -11,6 +11,7 @@ import {
   FileLists,
   type ListSource,
   LOST_TIME_S,
+  listAndFlush,
   listOfFolder,
   listOfStream,
   pathList,
@@ -151,13 +152,16 @@ export interface LocalCopy {
 
 /**
  * Makes `to` equal to `from` while programs may be writing. `tolerance` says which errors are ignored.
+ * If any are, this is a live round, whose list ends with a flush of `from`.
  * Returns whether the copy is *whole*: rsync has failed on no file that still exists.
  */
 export async function copyFolder(
   copy: LocalCopy,
   tolerance: Tolerance,
   signal: AbortSignal,
-  list: ListSource = listOfFolder(copy.from, /* isLive */ true, signal),
+  list: ListSource = tolerance === "none"
+    ? listOfFolder(copy.from, /* isLive */ true, signal)
+    : listAndFlush(copy.from, signal),
 ): Promise<boolean> {
   const lists = await FileLists.of(copy.to, list, signal);
   const isWhole = await update(copy.to, lists, tolerance, { signal, env: await localSender(copy) });

@@ -43,9 +43,8 @@ export const runProgram: typeof programs.runProgram = async command =>
     ? { code: 1, stdout: "", stderr: "not supported" }
     : { code: 0, stdout: run(command), stderr: "" };
 
-export const copyFolder: typeof rsync.copyFolder = async ({ from, to }, _, signal, list) => {
-  // The lists that callers bring end with a flush.
-  if (list) await flush(from, signal);
+export const copyFolder: typeof rsync.copyFolder = async ({ from, to }, tolerance, signal) => {
+  if (tolerance === "any" || tolerance === "vanished") await flush(from, signal);
   const machine = machineOf(from);
   const records = machine.volumes.recordsIn(from);
   await machine.spend(COPY_MS, signal);
