@@ -55,7 +55,7 @@ import { MeshKeeper } from "./mesh/mesh-keeper.ts";
 import type { DnsServer } from "./names/dns-server.ts";
 import { Naming } from "./names/naming.ts";
 import type { EngineSide } from "./plugin/engine-side.ts";
-import { ipamMethods, networkDriverMethods } from "./plugin/network-driver.ts";
+import { pluginMethods } from "./plugin/network-driver.ts";
 import { PluginServer } from "./plugin/plugin-server.ts";
 import { Prober } from "./reports/prober.ts";
 import { Reports } from "./reports/reports.ts";
@@ -357,7 +357,14 @@ export class Overlay implements DataPath {
         this.#attachments.lease(networkId, asked, this.#stop.signal),
       release: (networkId: string, addr: string) => this.#leases.release(networkId, addr),
     };
-    const methods = { ...networkDriverMethods(ports), ...ipamMethods(ports) };
+    const methods = pluginMethods(ports, async () => {
+      await this.#started;
+      if (this.problem === null) return;
+      throw new SwarmError(
+        "failed_precondition",
+        `no overlay networks on this node: ${this.problem}`,
+      );
+    });
     return new PluginServer({ socketPath: this.#options.pluginSocket, methods }, this.#deps);
   }
 
@@ -366,15 +373,22 @@ export class Overlay implements DataPath {
     this.#onCapability = onCapability;
     this.#hostExamined = this.#examineHost();
     this.#started = this.#hostExamined.then(() => this.#open());
-    return this.#started;
+    return this.#started.catch(async (error: unknown) => {
+      await this.#server.close();
+      throw error;
+    });
   }
 
-  /** Finds out what this host supports. */
+  /**
+   * Finds out what this host supports. The plugin's socket opens first: a starting Engine that misses it
+   * looks again only after 1, 3, 7 and 15 s, and serves nobody meanwhile.
+   */
   async #examineHost(): Promise<void> {
     const { probe, logger } = this.#deps;
+    const socketProblem = await this.#listen();
     const facts = await probe.facts();
     for (const warning of facts.warnings) logger.warn("overlay networks are limited", { warning });
-    this.#local.facts = facts;
+    this.#local.facts = { ...facts, problem: facts.problem ?? socketProblem };
     this.#local.underlay = await this.#askUnderlay();
     if (this.problem !== null) return;
     await this.#mesh.open(facts.wireguardProblem);
@@ -407,23 +421,22 @@ export class Overlay implements DataPath {
 
   async #open(): Promise<void> {
     const { logger, clock } = this.#deps;
-    if (this.problem === null) {
-      await this.#auditor.auditEndpoints().catch((error: unknown) => {
-        if (!isDiskFull(error)) throw error;
-        logger.warn("cannot record containers that have ended", { error: errorMessage(error) });
-      });
-      // Load the host's rules first: they keep the packets of encrypted networks from leaving unencrypted.
-      const ready = this.#host.sync().then(() => {
-        this.#program(this.#table.networkIds());
-        return this.programmed();
-      });
-      await firstOf([ready, sleep(clock, START_TIMEOUT_MS, this.#stop.signal)]);
-      this.#phase = "running";
-      await this.#guard.update();
-      this.#local.facts = { ...this.#local.facts, problem: await this.#listen() };
+    if (this.problem !== null) {
+      logger.error("overlay networks are off on this node", { reason: this.problem });
+      return;
     }
-    if (this.problem === null) return;
-    logger.error("overlay networks are off on this node", { reason: this.problem });
+    await this.#auditor.auditEndpoints().catch((error: unknown) => {
+      if (!isDiskFull(error)) throw error;
+      logger.warn("cannot record containers that have ended", { error: errorMessage(error) });
+    });
+    // Load the host's rules first: they keep the packets of encrypted networks from leaving unencrypted.
+    const ready = this.#host.sync().then(() => {
+      this.#program(this.#table.networkIds());
+      return this.programmed();
+    });
+    await firstOf([ready, sleep(clock, START_TIMEOUT_MS, this.#stop.signal)]);
+    this.#phase = "running";
+    await this.#guard.update();
   }
 
   /** Opens the plugin's socket. Returns the reason if that fails, else null. */
@@ -445,10 +458,8 @@ export class Overlay implements DataPath {
     this.#meshKeeper.close();
     this.#monitors.close();
     await Promise.all([this.#commandPool.close(), this.#prober.stop()]);
-    if (this.problem === null) {
-      await this.#server.close();
-      await this.#saveTables();
-    }
+    await this.#server.close();
+    if (this.problem === null) await this.#saveTables();
     await this.#deps.standIn?.handOver();
     await this.#programs.close();
     await group.close();

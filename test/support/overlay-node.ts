@@ -48,6 +48,10 @@ export interface OverlayNodeOptions {
   readonly addr?: string;
   /** Absent: the host has its address, and an MTU of 1500. */
   readonly underlay?: () => Underlay;
+  /** Runs while the host is examined, which ends only afterwards. */
+  readonly duringStart?: (call: OverlayNode["call"]) => Promise<void>;
+  /** Why the host can have no overlay networks. */
+  readonly problem?: string;
 }
 
 export interface OverlayNode {
@@ -63,8 +67,10 @@ export interface OverlayNode {
 /** The overlay networks of a node whose host is made of `commands`. */
 export async function overlayNode(
   t: { teardown(undo: () => void): void },
-  { commands, wireguard, saved, onEngine = [], records, addr, underlay }: OverlayNodeOptions,
+  options: OverlayNodeOptions,
 ): Promise<OverlayNode> {
+  const { commands, wireguard, saved, onEngine = [], records, addr, underlay } = options;
+  const { duringStart, problem = null } = options;
   // Not tap's folder: a socket's path has 107 bytes at most, and what is longer is cut.
   const dir = mkdtempSync(join(tmpdir(), "swarmd-overlay-"));
   t.teardown(() => rmSync(dir, { recursive: true }));
@@ -75,10 +81,12 @@ export async function overlayNode(
   }
   if (records === undefined) await before.save();
   if (saved !== undefined) await before.saveTables(() => saved);
-  const usable = { problem: null, publishingProblem: null, sctpProblem: null, warnings: [] };
+  const usable = { problem, publishingProblem: null, sctpProblem: null, warnings: [] };
   const facts = { ...usable, ipv6: false, wireguardProblem: wireguard };
   const clock = new VirtualClock();
   const pluginSocket = `${dir}/plugin.sock`;
+  const call: OverlayNode["call"] = async (method, json) =>
+    (await ask(pluginSocket, "POST", `/${method}`, { json })).body;
   const removed: string[] = [];
   const overlay = await Overlay.open(
     { ...places, nodeId: SELF.id, pluginSocket, addr: addr ?? SELF.addr, allowedSources: [] },
@@ -93,7 +101,7 @@ export async function overlayNode(
       commands,
       subscribe: async () => ({ next: () => null, close: () => undefined }),
       underlayOf: async () => underlay?.() ?? { mtu: 1_500, hasAddr: true },
-      probe: { facts: async () => facts },
+      probe: { facts: () => Promise.resolve(duringStart?.(call)).then(() => facts) },
       clock,
       rng: new SeededRng(1),
       logger: silentLogger,
@@ -104,8 +112,6 @@ export async function overlayNode(
     release: async () => undefined,
   };
   await overlay.start({ leases, onCapability: () => undefined });
-  const call: OverlayNode["call"] = async (method, json) =>
-    (await ask(pluginSocket, "POST", `/${method}`, { json })).body;
   return { overlay, clock, removed, pluginSocket, call };
 }
 

@@ -64,12 +64,37 @@ function object(request: Request, key: string): Request {
   return typeof value === "object" && value !== null ? (value as Request) : {};
 }
 
+type Methods = Readonly<Record<string, PluginMethod>>;
+
+/** What every starting Engine asks, before it serves any container or client. */
+const HANDSHAKE: Methods = {
+  "Plugin.Activate": async () => ({ Implements: ["NetworkDriver", "IpamDriver"] }),
+  "NetworkDriver.GetCapabilities": async () => ({ Scope: "local", ConnectivityScope: "global" }),
+  "IpamDriver.GetCapabilities": async () => ({ RequiresMACAddress: false }),
+  "IpamDriver.GetDefaultAddressSpaces": async () => ({
+    LocalDefaultAddressSpace: "swarmd-local",
+    GlobalDefaultAddressSpace: "swarmd-global",
+  }),
+};
+
+/**
+ * All methods of the plugin. Only the handshake is answered before `ready` resolves, so no container is
+ * connected until its network has its rules.
+ */
+export function pluginMethods(ports: DriverPorts, ready: () => Promise<void>): Methods {
+  const held = Object.entries({ ...networkDriverMethods(ports), ...ipamMethods(ports) }).map(
+    ([name, method]): [string, PluginMethod] => [
+      name,
+      request => ready().then(() => method(request)),
+    ],
+  );
+  return { ...HANDSHAKE, ...Object.fromEntries(held) };
+}
+
 /** Methods of the Engine's remote network driver (libnetwork docs/remote.md). */
-export function networkDriverMethods(ports: DriverPorts): Readonly<Record<string, PluginMethod>> {
+export function networkDriverMethods(ports: DriverPorts): Methods {
   const nothing: PluginMethod = async () => ({});
   return {
-    "Plugin.Activate": async () => ({ Implements: ["NetworkDriver", "IpamDriver"] }),
-    "NetworkDriver.GetCapabilities": async () => ({ Scope: "local", ConnectivityScope: "global" }),
     "NetworkDriver.CreateNetwork": request => createNetwork(ports, request),
     "NetworkDriver.DeleteNetwork": request => deleteNetwork(ports, request),
     "NetworkDriver.CreateEndpoint": request => createEndpoint(ports, request),
@@ -210,13 +235,8 @@ function unknownNetwork(request: Request): SwarmError {
 }
 
 /** Methods of the Engine's remote IPAM driver (libnetwork docs/ipam.md). */
-export function ipamMethods(ports: DriverPorts): Readonly<Record<string, PluginMethod>> {
+function ipamMethods(ports: DriverPorts): Methods {
   return {
-    "IpamDriver.GetCapabilities": async () => ({ RequiresMACAddress: false }),
-    "IpamDriver.GetDefaultAddressSpaces": async () => ({
-      LocalDefaultAddressSpace: "swarmd-local",
-      GlobalDefaultAddressSpace: "swarmd-global",
-    }),
     "IpamDriver.RequestPool": async request => requestPool(request),
     "IpamDriver.ReleasePool": async () => ({}),
     "IpamDriver.RequestAddress": request => requestAddress(ports, request),

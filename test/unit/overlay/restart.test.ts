@@ -70,6 +70,33 @@ t.test("published ports stay open while the daemon starts", async t => {
   await endOverlay(overlay);
 });
 
+t.test("a starting Engine gets its handshake at once, and the rest after the rules", async t => {
+  const commands = new HostTables();
+  const table = new OverlayTable();
+  table.apply([SELF_ROW, ...ingress("in", 4_096)], true);
+  const endpoint = { NetworkID: "in", EndpointID: "e1", Interface: { Address: "10.0.0.5/24" } };
+  const rulesAtAnswer = Promise.withResolvers<readonly string[]>();
+  const duringStart = async (call: OverlayNode["call"]): Promise<void> => {
+    rulesAtAnswer.resolve(
+      call("NetworkDriver.CreateEndpoint", endpoint).then(() => [...commands.guards]),
+    );
+    t.match(await call("Plugin.Activate", {}), { Implements: { length: 2 } });
+    t.match(await call("NetworkDriver.GetCapabilities", {}), { Scope: "local" });
+  };
+  const start = { saved: table.snapshot(), onEngine: ["in"], duringStart };
+  const { overlay } = await overlayNode(t, { commands, wireguard: "none", ...start });
+  t.ok((await rulesAtAnswer.promise).length > 0, "the tunnels had their guard by then");
+  await endOverlay(overlay);
+});
+
+t.test("a host without overlay networks tells the Engine why", async t => {
+  const node = { commands: new HostTables(), wireguard: "none", problem: "no nft" };
+  const { overlay, call, pluginSocket } = await overlayNode(t, node);
+  t.match(await call("NetworkDriver.Join", {}), { Err: /^no overlay networks .*: no nft$/ });
+  await endOverlay(overlay);
+  t.notOk(existsSync(pluginSocket));
+});
+
 t.test("a host's IPv6 address is compared in the kernel's form", async t => {
   const node = { commands: new HostTables(), wireguard: "none", addr: "FD77:0:0::1" };
   const { overlay } = await overlayNode(t, node);
