@@ -32,8 +32,11 @@ export class EarlyHealth {
     this.#deps = deps;
   }
 
-  /** Checks this container while the Engine has no result for it. With null, it stops. */
-  follow(container: ContainerView | null): void {
+  /**
+   * Checks this container while the Engine has no result for it. With null, it stops. A program that has
+   * opened all its ports (`isListening`) gets its first check at once.
+   */
+  follow(container: ContainerView | null, isListening = false): void {
     const isDue = container?.phase === "running" && container.health === "starting";
     const pid = isDue && container.pid !== this.#passedPid ? container.pid : 0;
     if (pid === this.#pid) return;
@@ -42,7 +45,7 @@ export class EarlyHealth {
     if (container === null || pid === 0) return;
     this.#checking = new AbortController();
     const { signal } = this.#checking;
-    this.#check(container, signal).catch((error: unknown) => {
+    this.#check(container, isListening ? 0 : FIRST_DELAY_MS, signal).catch((error: unknown) => {
       if (!signal.aborted)
         this.#deps.logger.info("the health check is left to the Engine", {
           error: errorMessage(error),
@@ -56,10 +59,14 @@ export class EarlyHealth {
     return hasPassed ? { ...container, health: "healthy" } : container;
   }
 
-  async #check({ id, pid }: ContainerView, signal: AbortSignal): Promise<void> {
+  async #check(
+    { id, pid }: ContainerView,
+    firstDelayMs: number,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { executor, clock, onChange } = this.#deps;
     const beganMs = clock.monoMs();
-    for (let delayMs = FIRST_DELAY_MS; ;) {
+    for (let delayMs = firstDelayMs; ;) {
       await sleep(clock, delayMs, signal);
       const askedMs = clock.monoMs();
       if (await executor.passesHealthCheck(id, signal)) break;

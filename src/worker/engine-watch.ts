@@ -16,7 +16,8 @@ export const ENGINE_LOST_REPORT_MS = 10_000;
 export const STILL_LOST_EVERY_MS = 5_000;
 /** Delay before processes are checked. A working Engine has reported the container's state by then. */
 const PROCESS_CHECK_MS = 500;
-const RECONNECT: BackoffOptions = { baseMs: 100, maxMs: 2_000 };
+/** Short, because all starts wait for the Engine, and a refused connection costs little. */
+const RECONNECT: BackoffOptions = { baseMs: 100, maxMs: 250 };
 
 export interface EngineWatchDeps {
   readonly executor: Pick<Executor, "watch">;

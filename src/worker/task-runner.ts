@@ -277,12 +277,16 @@ export class TaskRunner implements Partner {
     if (this.#lastEvent === "stopped") this.#lastEvent = "stopping";
   }
 
-  /** Time left to wait for somebody to restart the container, as `docker restart` does. */
+  /**
+   * Time left to wait for somebody to restart the container, as `docker restart` does. No such command
+   * outlasts the Engine.
+   */
   #restartWaitMs(): number {
-    const { phase, finishedAtMs } = this.#container ?? ABSENT_CONTAINER;
+    const container = this.#container ?? ABSENT_CONTAINER;
     const wasSignaled = this.#lastEvent === "stopping" || this.#lastEvent === "stopped";
-    if (!wasSignaled || phase !== "exited") return 0;
-    const sinceMs = this.#deps.clock.nowMs() - finishedAtMs;
+    if (!wasSignaled || container.phase !== "exited" || this.#deps.wasInterrupted(container))
+      return 0;
+    const sinceMs = this.#deps.clock.nowMs() - container.finishedAtMs;
     return sinceMs < 0 ? 0 : Math.max(0, RESTART_WINDOW_MS - sinceMs);
   }
 
@@ -493,7 +497,7 @@ export class TaskRunner implements Partner {
       !isStopping && status.state === "starting" && readService(assigned.spec).checksHealthEarly;
     if (!checksHealthEarly || !mayCheckEarly(assigned.formerPorts, this.#listening.ports))
       this.#health.follow(null);
-    else if (container !== null) this.#health.follow(container);
+    else if (container !== null) this.#health.follow(container, assigned.formerPorts !== undefined);
     if (isStopping) this.#checks.follow(0);
     else if (container?.phase === "running") {
       this.#checks.follow(container.pid, reportedPhase(status, container.pid));

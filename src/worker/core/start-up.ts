@@ -32,6 +32,8 @@ const FIRST_READING_MS = 250;
 const START_UP_READING_MS = 1_000;
 /** While a declared port is closed, the polling interval grows to this share of the task's age. */
 const CLOSED_PORT_SHARE = 1 / 30;
+/** While a start waits for a port, it is delayed by at most this share. */
+const AWAITED_SHARE = 1 / 8;
 const URGENT_READING_MS = 100;
 const LATE_READING_MS = 10 * MS_PER_MINUTE;
 /** A local address and port, and the state: LISTEN for TCP, unconnected for UDP (proc_net(5)). */
@@ -65,7 +67,7 @@ export type PortWaiter = "clients" | "start" | "nobody";
  * Delay until the ports are polled again. Each poll walks all sockets of the host, so the delay grows with
  * `watchedMs`, the time since polling began. The first case that applies decides:
  * - Clients wait, for at most `CLIENT_WAIT_MS`: from 0.1 s to 1 s.
- * - Its start waits, or clients still do: it doubles up to 1 s.
+ * - Its start waits, or clients still do: from 0.1 s to 1 s, as 1/8 of `watchedMs`.
  * - No port is open during the start-up, or a declared one is closed: it doubles up to 1 s or 1/30 of
  *   `watchedMs`.
  * - Otherwise it doubles up to 10 minutes.
@@ -80,9 +82,10 @@ export function nextReadingMs(
   if (waiter === "clients" && watchedMs < CLIENT_WAIT_MS) {
     return Math.max(URGENT_READING_MS, (START_UP_READING_MS * watchedMs) / CLIENT_WAIT_MS);
   }
+  if (waiter !== "nobody")
+    return Math.min(Math.max(URGENT_READING_MS, AWAITED_SHARE * watchedMs), START_UP_READING_MS);
   // Waiting as long again as the polling has lasted doubles the delay each time.
   const doubledMs = Math.max(FIRST_READING_MS, watchedMs);
-  if (waiter !== "nobody") return Math.min(doubledMs, START_UP_READING_MS);
   const service = readService(spec);
   const lacksPort =
     listening.length === 0 ||

@@ -335,6 +335,21 @@ t.test("a job that has ended waits only for an Engine with live-restore", async 
   }
 });
 
+t.test("a container that the Engine has stopped is reported as soon as that is back", async t => {
+  for (const awayMs of [1_000, 8_000]) {
+    const node = await startedNode();
+    await node.run("a");
+    await node.reaches("a", "running");
+    node.executor.stopTask("a");
+    node.executor.setReachable(false);
+    await elapse(node.clock, awayMs);
+    node.executor.setReachable(true);
+    await elapse(node.clock, 400);
+    t.hasStrict(node.statuses.get("a"), { state: "failed", isInterrupted: true });
+    await node.stop();
+  }
+});
+
 t.test("tasks fail if the Engine ended their containers", async t => {
   const node = await startedNode();
   node.behaviours["polite"] = { exitAfterMs: 3000 };

@@ -63,6 +63,20 @@ t.test("a task with dependents is checked early once it listens on its former po
   t.strictSame(states, ["starting", "running", "running", "running"]);
 });
 
+t.test("dependents are released right after a database has opened its port", async t => {
+  const node = await startedNode();
+  node.behaviours["db"] = {
+    health: { becomes: "healthy", afterMs: 30_000 },
+    listensAfterMs: { 5432: 1_050 },
+  };
+  const task = aTask({ id: "a", container: { Image: "db" }, spec: { Labels: COMPOSE } });
+  await node.apply([assign({ ...task, formerPorts: [5432] })]);
+  await node.until(() => Boolean(node.statuses.get("a")?.pid), "its start");
+  node.executor.passing.add(node.statuses.get("a")?.containerId ?? "");
+  await elapse(node.clock, 1_200);
+  t.equal(node.statuses.get("a")?.state, "running");
+});
+
 for (const [what, ports] of [
   ["without former ports", []],
   ["if a former port was random, or is removed", [4369, 5672, 41_873]],
