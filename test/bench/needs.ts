@@ -30,7 +30,7 @@ const VISITORS = programs(
 
 /** What each benchmark needs with these flags. */
 export function benchNeeds(args: string[]) {
-  const { only, peer, ssh } = parseArgs({
+  const { only, peer, site, ssh } = parseArgs({
     args,
     options: { only: { type: "string" } },
     strict: false,
@@ -55,7 +55,7 @@ export function benchNeeds(args: string[]) {
     history: [...LAB, PROXY],
     raft: [],
     releases: [...IMAGES, PROXY, programs(["restic", "rsync"]), ...(peer ? [COMPOSE] : [])],
-    restarts: LAB,
+    restarts: [...LAB, ...(site ? [PROXY, programs(["restic"]), COMPOSE] : [])],
     sizes: [...LAB, programs(["restic", "rsync"]), TIME, NEWEST_COMPOSE, browserUnavailable],
     standby: [...IMAGES, STANDBY],
     undo: [...IMAGES, PROXY, STANDBY, programs(["restic"]), ...(peer ? [COMPOSE] : [])],

@@ -5,13 +5,16 @@ import { parseArgs } from "node:util";
 import { Lab } from "../lab/lab.ts";
 import { loadNow } from "./cluster/machine.ts";
 import { measureRestarts } from "./overlay/restarts.ts";
+import { measureSites } from "./restarts/site.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-restarts-bench");
-const HELP = `usage: npm run bench -- restarts [--rounds N] [--lab DIR]
+const HELP = `usage: npm run bench -- restarts [--site] [--rounds N] [--lab DIR]
 
 Two hosts on this machine, as root. It counts the look-ups that fail while a daemon restarts, and the
 connections that fail after an Engine stops.
 
+  --site      instead, times a site's return after a reboot and after a restart of the Engine, in turns
+              with docker compose ($DOCKER_COMPOSE names its program)
   --rounds N  restarts of each kind (3)
   --lab DIR   directory of the lab it makes and removes (${LAB_DIR})
 `;
@@ -21,6 +24,7 @@ export async function benchRestarts(argv: readonly string[]): Promise<number> {
   const { values } = parseArgs({
     args: [...argv],
     options: {
+      site: { type: "boolean", default: false },
       rounds: { type: "string", default: "3" },
       lab: { type: "string", default: LAB_DIR },
       help: { type: "boolean", short: "h", default: false },
@@ -34,7 +38,10 @@ export async function benchRestarts(argv: readonly string[]): Promise<number> {
   await lab.down();
   const builds = await mkdtemp(`${values.lab}-builds-`);
   try {
-    const figures = await measureRestarts(lab, builds, Number(values.rounds));
+    const rounds = Number(values.rounds);
+    const figures = await (values.site
+      ? measureSites(lab, rounds)
+      : measureRestarts(lab, builds, rounds));
     for (const [event, result] of figures) console.log(`${event}: ${result}`);
     console.log(loadNow());
   } finally {

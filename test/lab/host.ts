@@ -215,7 +215,6 @@ export class LabHost {
     await cutPower(this.#lab, this.name, losesCache);
   }
 
-  /** Boots the host: Engine and swarmd together, since an Engine with networks of swarmd's asks it. */
   /** In the order of the systemd units. The daemon asks `systemctl` whether its host is stopping. */
   async shutdown(): Promise<void> {
     const script = `mount -t tmpfs lab /usr/local/sbin; cd /usr/local/sbin
@@ -226,10 +225,11 @@ export class LabHost {
     await this.poweroff();
   }
 
-  async poweron(): Promise<void> {
+  /** Boots the host: Engine and swarmd together, since an Engine with networks of swarmd's asks it. */
+  async poweron({ hasDaemon } = { hasDaemon: this.#hasDaemon }): Promise<void> {
     if (this.isPoweredOn()) throw new LabError(`${this.name} is powered on already`);
     await boot(this.#lab, this.#plan);
-    const services = [this.#engine, ...(this.#hasDaemon ? [this.#daemon] : [])];
+    const services = [this.#engine, ...(hasDaemon ? [this.#daemon] : [])];
     await Promise.all(services.map(service => startService(this.#lab.dir, service)));
   }
 
