@@ -277,14 +277,17 @@ export class TaskRunner implements Partner {
     if (this.#lastEvent === "stopped") this.#lastEvent = "stopping";
   }
 
+  get #wasSignaled(): boolean {
+    return this.#lastEvent === "stopping" || this.#lastEvent === "stopped";
+  }
+
   /**
    * Time left to wait for somebody to restart the container, as `docker restart` does. No such command
    * outlasts the Engine.
    */
   #restartWaitMs(): number {
     const container = this.#container ?? ABSENT_CONTAINER;
-    const wasSignaled = this.#lastEvent === "stopping" || this.#lastEvent === "stopped";
-    if (!wasSignaled || container.phase !== "exited" || this.#deps.wasInterrupted(container))
+    if (!this.#wasSignaled || container.phase !== "exited" || this.#deps.wasInterrupted(container))
       return 0;
     const sinceMs = this.#deps.clock.nowMs() - container.finishedAtMs;
     return sinceMs < 0 ? 0 : Math.max(0, RESTART_WINDOW_MS - sinceMs);
@@ -456,6 +459,9 @@ export class TaskRunner implements Partner {
   #unreportedPorts(): readonly number[] | null {
     const { state, listening = [] } = this.#record.status;
     const ports = this.#listening.ports?.slice(0, LISTENING_MAX) ?? listening;
+    // A program that ends closes its ports, but its successor must know which ones to open.
+    const mayBeEnding = this.#wasSignaled || this.#container?.phase !== "running";
+    if (mayBeEnding && ports.length < listening.length) return null;
     return !isTerminal(state) && !deepEqual(ports, listening) ? ports : null;
   }
 

@@ -70,6 +70,18 @@ t.test("another task runs at once, and reports its ports when it has them", asyn
   );
 });
 
+t.test("a task that ends with its Engine still tells on which ports it has listened", async t => {
+  const node = await startedNode();
+  node.behaviours["web"] = { listensAfterMs: { 80: 0, 443: 0 } };
+  await node.want(WEB);
+  await elapse(node.clock, 2_000);
+  node.executor.stopTask("a");
+  node.executor.setReachable(false);
+  await elapse(node.clock, 8_000);
+  node.executor.setReachable(true);
+  t.strictSame((await node.reaches("a", "failed")).listening, [80, 443]);
+});
+
 t.test("a port for which clients wait is reported soon, before the task is ready", async t => {
   const node = await startedNode();
   node.behaviours["web"] = { listensAfterMs: { 9000: 4_100 } };
