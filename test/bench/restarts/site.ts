@@ -24,7 +24,7 @@ interface Restart {
   readonly start: (side: Side, hasDaemon: boolean) => Promise<void>;
 }
 
-export const RESTARTS: readonly Restart[] = [
+const RESTARTS: readonly Restart[] = [
   {
     name: "a reboot",
     stop: async ({ server }, hasDaemon) => {
@@ -42,7 +42,7 @@ export const RESTARTS: readonly Restart[] = [
 ];
 
 /** Deploys the project on both hosts of a new lab. The second one then has only its Engine. */
-export async function deploySites(lab: Lab): Promise<readonly [own: Side, peer: Side]> {
+async function deploySites(lab: Lab): Promise<readonly [own: Side, peer: Side]> {
   await prepareCluster(lab);
   const [own, peer] = sidesOf(lab);
   await peer.server.stop();
@@ -72,7 +72,7 @@ export async function measureSites(lab: Lab, rounds: number): Promise<ReadonlyMa
   return figures;
 }
 
-export function secondsUntilPage(
+function secondsUntilPage(
   lab: Lab,
   { name, server }: Side,
   start: () => Promise<void>,
