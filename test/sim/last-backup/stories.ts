@@ -95,6 +95,11 @@ export const STORIES: Readonly<Record<string, (shop: Shop) => Promise<void>>> = 
   "another bucket is set during the upload": async shop => {
     await shop.setBucket("/other");
     await shop.expectUpload();
+    // Both addresses lead to one simulated bucket, so only the status shows that the new one got the copies.
+    await shop.scene.eventually(async () => {
+      const { unused = [] } = await shop.scene.client().own("GET /swarmd/v1/bucket");
+      assert.deepEqual(unused.flatMap(({ name, last }) => (last ? name : [])).sort(), VOLUMES);
+    });
   },
 
   "a copy that is given up is no success": async shop => {
