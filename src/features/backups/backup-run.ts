@@ -2,9 +2,8 @@ import { sleep } from "../../base/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { LinkedController } from "../../base/linked-controller.ts";
 import { MS_PER_DAY } from "../../base/units.ts";
-import type { BackupJob, BackupResult, JointReport } from "../../model/node/backup-work.ts";
+import type { BackupJob, JointReport } from "../../model/node/backup-work.ts";
 import { isDisturbance, type JobReport, leftOutBy } from "../../model/node/volume-work.ts";
-import type { UnsentCopy } from "../../model/state/bucket-rows.ts";
 import {
   type Backup,
   type BackupFields,
@@ -14,11 +13,10 @@ import {
 } from "../../model/state/bucket-rows.ts";
 import { type Change, isStale } from "../../model/state/change.ts";
 import { currentNumber } from "../../model/state/releases.ts";
-import { backupOf, bucketOf, isCopyInUse } from "../../model/volumes/backups.ts";
+import { backupOf, bucketOf } from "../../model/volumes/backups.ts";
 import { whyHeld } from "../../model/volumes/holds.ts";
-import { homesOf } from "../../model/volumes/homes.ts";
 import { hostOf } from "../../model/volumes/standbys.ts";
-import { isGone, nodeOf } from "../../orchestrator/core/nodes.ts";
+import { nodeOf } from "../../orchestrator/core/nodes.ts";
 import { resticRepository } from "../../recovery/repositories.ts";
 import { checkDisk } from "../volumes/disk-stamps.ts";
 import { NodeJobs } from "../volumes/node-jobs.ts";
@@ -28,7 +26,6 @@ import type { ClusterBackup } from "./cluster-backup.ts";
 import { copiedSource } from "./core/copied-source.ts";
 import { PROJECT_VOLUMES_MAX, projectOf, sampleBytes } from "./core/coverage.ts";
 import { leftOutAfter } from "./core/left-out.ts";
-import { neededCopy } from "./core/needed-copies.ts";
 import { backupPolicyOf, commandsBefore, pauseLimitOf } from "./core/policy.ts";
 import { projectRecord } from "./core/project-record.ts";
 import { pinnedBackups, restorableOf } from "./core/projects.ts";
@@ -41,6 +38,7 @@ import {
   type WorkItem,
 } from "./core/schedule.ts";
 import { usersOfSource } from "./core/sources.ts";
+import { type Confirm, type Confirmed, type Edit, HeldUploads } from "./held-uploads.ts";
 import type { JointBackup } from "./joint-backup.ts";
 import { failure } from "./restic.ts";
 
@@ -51,7 +49,7 @@ import { failure } from "./restic.ts";
  *
  * A project's backup can be *prepared* ahead of a release: the nodes copy what they can without a pause,
  * and wait until the release *claims* the backup. If no release does, the backup is *dropped*. A *held*
- * copy is one that its node keeps until the bucket has it (host/held-copies.ts).
+ * copy is one that its node keeps until the bucket has it (held-uploads.ts).
  */
 
 export interface BackupRunDeps extends Omit<MoverDeps, "sendRound"> {
@@ -60,17 +58,6 @@ export interface BackupRunDeps extends Omit<MoverDeps, "sendRound"> {
 }
 
 const RETRY_MS = 1_000;
-
-/**
- * The result of a backup. `order` is the sequence number of its *receipt*, the file in the bucket that
- * marks it as complete (core/receipts.ts).
- */
-type Confirmed = BackupResult & { readonly order?: number };
-/** Returns the fields to change in a row. `index` is the row's position in the work item. */
-type Edit = (row: Backup, index: number) => Partial<BackupFields>;
-
-/** Writes the receipt for the volumes' snapshots of that time, and returns its order. */
-type Confirm = (names: readonly string[], atMs: number, nodeId?: string) => Promise<number>;
 
 function clearUnclaimed({ isUnclaimed }: Backup): Partial<BackupFields> {
   return isUnclaimed ? { isUnclaimed: false } : {};
@@ -93,6 +80,7 @@ export class BackupRun {
   /** The backup rows of the item, as they were at the start. */
   readonly #rows: readonly Backup[];
   readonly #joint: JointBackup | undefined;
+  readonly #held: HeldUploads;
   /** Whether the run has made no copy, because a restore is reading the previous one. */
   #hasYieldedToRestore = false;
   #hasReachedBucket = false;
@@ -106,16 +94,20 @@ export class BackupRun {
     this.#jobs = new NodeJobs({ ...deps, view });
     this.#bucket = bucketOf(view);
     this.#rows = item.names.flatMap(name => backupOf(view, name) ?? []);
+    const write = this.#write.bind(this);
+    this.#held = new HeldUploads({ item, rows: this.#rows, jobs: this.#jobs, write }, deps);
   }
 
   /** Never rejects. If the signal aborts, the next leader repeats whatever was not recorded. */
   async run(signal: AbortSignal): Promise<void> {
     const { logger, clock } = this.#deps;
     try {
-      if (this.#bucket === undefined) return;
-      if (this.#item.kind === "backup") await this.#backUp(this.#bucket, signal);
-      else if (this.#item.kind === "upload") await this.#uploadLastCopy(this.#bucket, signal);
-      else await this.#check(this.#bucket, signal);
+      const bucket = this.#bucket;
+      if (bucket === undefined) return;
+      if (this.#item.kind === "backup") await this.#backUp(bucket, signal);
+      else if (this.#item.kind === "upload")
+        await this.#held.uploadLast(this.#jobFor(bucket), () => this.#open(bucket, signal), signal);
+      else await this.#check(bucket, signal);
     } catch (error) {
       if (signal.aborted) return;
       logger.warn("cannot record a backup", { error: errorMessage(error) });
@@ -198,76 +190,11 @@ export class BackupRun {
         ...(row.unsent && { unsent: null }),
       };
     }, signal);
-    if (held) await this.#release(held, signal);
+    if (held) await this.#held.release(held, signal);
     // Clean up once a day. A last clean-up in the future comes from a wrong clock, so it counts as old.
     if (this.#rows.some(({ cleanUp }) => Math.abs(atMs - cleanUp.atMs) >= MS_PER_DAY)) {
       await this.#cleanUp(bucket, signal);
     }
-  }
-
-  /**
-   * Uploads the held copy of a volume that gets no further backups, as after `compose down`. It records no
-   * `run`: if the services returned, a new leader would resume that as a backup, which replaces the copy.
-   */
-  async #uploadLastCopy(bucket: Bucket, signal: AbortSignal): Promise<void> {
-    const { store, clock, logger } = this.#deps;
-    const [row] = this.#rows;
-    if (!row?.unsent) return;
-    const { id: name, unsent } = row;
-    const atMs = clock.nowMs();
-    const upload = async (): Promise<Confirmed | null> => {
-      const node = nodeOf(store.view, unsent.nodeId);
-      if (node === undefined) return null;
-      if (isGone(node)) throw failure("that host is down");
-      return this.#sendHeld(
-        this.#jobFor(bucket),
-        name,
-        unsent,
-        await this.#open(bucket, signal),
-        signal,
-      );
-    };
-    const sent = await upload().catch(errorMessage);
-    signal.throwIfAborted();
-    const ended = { run: null, isRequested: false };
-    if (sent !== null && typeof sent !== "string") {
-      const {
-        bytes: [bytes = 0],
-        pauseMs,
-        order,
-      } = sent;
-      await this.#write(
-        ({ last, isAwaited }) => ({
-          ...ended,
-          failure: null,
-          unsent: null,
-          // The volume may have been removed or replaced since the copy, so its generation is not claimed.
-          last: {
-            atMs: unsent.atMs,
-            bytes,
-            pauseMs,
-            generation: last?.generation ?? 0,
-            ...(order && { order }),
-          },
-          isAwaited: isAwaited || homesOf(store.view, name).length > 0,
-        }),
-        signal,
-      );
-      return this.#release(unsent, signal);
-    }
-    const message = sent ?? "the copy is gone. The project gets a new backup when it is up again";
-    logger.error("a backup has failed", { volumes: [name], error: message });
-    // Nothing brings a lost copy back, so it is a problem only until the copy would be a day old.
-    const isGivenUp =
-      sent === null && row.failure !== null && Math.abs(atMs - unsent.atMs) > MS_PER_DAY;
-    await this.#write(
-      ({ failure }) => ({
-        ...ended,
-        failure: { atMs, message, count: (failure?.count ?? 0) + 1 },
-        ...(isGivenUp && { unsent: null }),
-      }),
-      signal,
-    );
   }
 
   /** Throws unless the item may be written to the bucket. */
@@ -326,7 +253,8 @@ export class BackupRun {
       return { pauseMs: 0, bytes: [bytes], order };
     }
     const job = this.#jobFor(bucket);
-    await this.#sendEarlierCopies(job, id, confirm, signal);
+    this.#hasYieldedToRestore = await this.#held.uploadEarlier(job, id, confirm, signal);
+    if (this.#hasYieldedToRestore) throw failure("a restore reads the previous copy");
     const before = commandsBefore(store.view, nodeId, names);
     if (typeof before === "string") throw failure(before);
     const { result } = await this.#runJob({ ...job, before }, id, signal);
@@ -350,74 +278,6 @@ export class BackupRun {
       question => this.#jobs.ask(nodeId, question, signal),
       signal,
     );
-  }
-
-  /** Uploads the held copies that are still needed, because the new copy is about to replace them. */
-  async #sendEarlierCopies(
-    job: BackupJob,
-    id: string,
-    confirm: Confirm,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const {
-      store: { view },
-      logger,
-    } = this.#deps;
-    // Whether the node holds a copy (`unsent`) other than the one that this run has made (`copy`).
-    const isEarlier = ({ unsent, copy }: Backup): boolean =>
-      Boolean(unsent) && unsent?.atMs !== copy?.atMs;
-    const rows = this.#rows.flatMap(row => backupOf(view, row.id) ?? []).filter(isEarlier);
-    if (rows.length === 0) return;
-    for (const row of rows) {
-      const needed = neededCopy(view, row);
-      if (needed === null) continue;
-      const { nodeId } = needed;
-      // The copy may be on a node that the volume has left since. If that node is gone, give the copy up,
-      // or it would block all further backups.
-      const sent =
-        isGone(nodeOf(view, nodeId)) && nodeId !== this.#item.nodeId
-          ? null
-          : await this.#sendHeld(job, row.id, needed, confirm, signal, `${id}-${row.id}`);
-      if (sent === null) logger.error("the copy from before a release is lost", { volume: row.id });
-    }
-    await this.#write(() => ({ unsent: null }), signal);
-    this.#hasYieldedToRestore = rows.some(row => isCopyInUse(view, row.id));
-    if (this.#hasYieldedToRestore) throw failure("a restore reads the previous copy");
-  }
-
-  /** Uploads one held copy, and writes its receipt. Null if its node does not have it any more. */
-  async #sendHeld(
-    job: BackupJob,
-    name: string,
-    { nodeId, atMs }: UnsentCopy,
-    confirm: Confirm,
-    signal: AbortSignal,
-    id?: string,
-  ): Promise<Confirmed | null> {
-    const volumes = job.volumes.filter(volume => volume.name === name);
-    const { result } = await this.#jobs.run(
-      nodeId,
-      { ...job, volumes, heldAtMs: atMs },
-      signal,
-      id,
-    );
-    if (result?.atMs !== atMs) return null;
-    return { ...result, order: await confirm([name], atMs, nodeId) };
-  }
-
-  /** Lets the node remove its held copy. If that fails, the next backup removes it. */
-  async #release({ nodeId, atMs }: UnsentCopy, signal: AbortSignal): Promise<void> {
-    const { store, logger } = this.#deps;
-    const { names } = this.#item;
-    // The copy is still unsent if another bucket was set during its upload.
-    const isNeeded = (name: string): boolean =>
-      isCopyInUse(store.view, name) || backupOf(store.view, name)?.unsent?.atMs === atMs;
-    if (names.some(isNeeded)) return;
-    const error = await failureMessage(
-      this.#jobs.run(nodeId, { action: "release-copies", names, atMs }, signal),
-    );
-    if (error !== null && !signal.aborted)
-      logger.warn("copies for backups are removed later", { error });
   }
 
   /**
