@@ -93,6 +93,9 @@ export const STORIES: Readonly<Record<string, (shop: Shop) => Promise<void>>> = 
   },
 
   "another bucket is set during the upload": async shop => {
+    await shop.failUploads();
+    Object.assign(shop.scene.bucket, { isStalled: true, refuses: null });
+    await shop.scene.sleep(5 * MS_PER_MINUTE);
     await shop.setBucket("/other");
     await shop.expectUpload();
     // Both addresses lead to one simulated bucket, so only the status shows that the new one got the copies.
