@@ -5,7 +5,8 @@ import { basename, dirname, join } from "node:path";
 import { pipeline } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { SwarmError } from "../base/errors.ts";
-import { readJsonLines } from "../engine/json-lines.ts";
+import { LineSplitter } from "../base/lines.ts";
+import { MAX_LINE_CHARS } from "../engine/json-lines.ts";
 import { blobName, fileOf, indexFiles, jsonBytes, OCI } from "./archive-index.ts";
 import type { ArchiveFile, Part } from "./archive-writer.ts";
 import type { ImageAnswer } from "./content.ts";
@@ -48,7 +49,7 @@ type FilePart = Exclude<Part, Buffer>;
 
 const STATS_AT_ONCE = 64;
 
-/** Caches the archive size of layers by digest. Computing it takes 25 µs for each file. */
+/** Caches the archive size of layers by digest. Computing it takes a pass over the list of files. */
 const sizes = new Map<string, number>();
 
 /**
@@ -142,7 +143,8 @@ function chainsOf(layers: readonly string[]): readonly string[] {
 async function layerFile(layer: Layer): Promise<ArchiveFile> {
   let sizeBytes = sizes.get(layer.digest) ?? 0;
   if (sizeBytes === 0) {
-    for await (const line of linesOf(layer)) sizeBytes += line.size ?? bytesOf(line).length;
+    for await (const lines of linesOf(layer))
+      for (const line of lines) sizeBytes += line.size ?? bytesOf(line).length;
     sizes.set(layer.digest, sizeBytes);
   }
   return { name: blobName(layer.digest), sizeBytes, parts: () => partsOf(layer) };
@@ -153,23 +155,25 @@ async function* partsOf(layer: Layer): AsyncGenerator<Part, void> {
   const root = await realpath(layer.dir, "latin1");
   /** The folder of the last file: its name in the layer, and its real path. */
   let present = { name: "", path: "" };
-  for await (const line of linesOf(layer)) {
-    const length = line.size ?? 0;
-    if (length === 0) {
-      yield bytesOf(line);
-      continue;
-    }
-    const name = nameOf(line);
-    const folder = dirname(name);
-    if (folder !== present.name) {
-      const path = await realpath(Buffer.from(join(root, folder), "latin1"), "latin1");
-      present = { name: folder, path };
-      // An image may have links that lead to other files of this host.
-      if (!`${path}/`.startsWith(`${root}/`)) {
-        throw new SwarmError("failed_precondition", `${name} points outside its layer`);
+  for await (const lines of linesOf(layer)) {
+    for (const line of lines) {
+      const length = line.size ?? 0;
+      if (length === 0) {
+        yield bytesOf(line);
+        continue;
       }
+      const name = nameOf(line);
+      const folder = dirname(name);
+      if (folder !== present.name) {
+        const path = await realpath(Buffer.from(join(root, folder), "latin1"), "latin1");
+        present = { name: folder, path };
+        // An image may have links that lead to other files of this host.
+        if (!`${path}/`.startsWith(`${root}/`)) {
+          throw new SwarmError("failed_precondition", `${name} points outside its layer`);
+        }
+      }
+      yield { path: Buffer.from(join(present.path, basename(name)), "latin1"), length };
     }
-    yield { path: Buffer.from(join(present.path, basename(name)), "latin1"), length };
   }
 }
 
@@ -182,7 +186,12 @@ function bytesOf({ type, payload }: SplitLine): Buffer {
   return Buffer.from(type === BYTES ? (payload ?? "") : "", "base64");
 }
 
-function linesOf({ split }: Layer): AsyncGenerator<SplitLine, void> {
-  const lines = pipeline(createReadStream(split), createGunzip(), () => undefined);
-  return readJsonLines(lines) as AsyncGenerator<SplitLine, void>;
+/** Yields many lines at a time, because a promise for each would cost more than parsing it. */
+async function* linesOf({ split }: Layer): AsyncGenerator<readonly SplitLine[], void> {
+  const chunks = pipeline(createReadStream(split), createGunzip(), () => undefined);
+  const splitter = new LineSplitter(MAX_LINE_CHARS);
+  const parsed = (lines: readonly string[]): readonly SplitLine[] =>
+    lines.filter(line => line.trim() !== "").map(line => JSON.parse(line));
+  for await (const chunk of chunks) yield parsed(splitter.push(chunk));
+  yield parsed([splitter.finish()]);
 }

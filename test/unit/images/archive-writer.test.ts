@@ -1,4 +1,4 @@
-import { readFile } from "node:fs/promises";
+import { readFile, rm, symlink, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
 import type { Part } from "../../../src/images/archive-writer.ts";
@@ -13,4 +13,20 @@ t.test("a file that disappears ends the archive, and not the daemon", async t =>
     yield Buffer.from("y");
   }
   await t.rejects(writtenArchive([{ name: "a", sizeBytes: 2, parts }]), { code: "ENOENT" });
+});
+
+t.test("many small files, which a thread reads", async t => {
+  const contents = Array.from({ length: 1_200 }, (_, i) => `${i},`.repeat(200));
+  const dir = t.testdir(Object.fromEntries(contents.map((text, i) => [`ä${i}`, text])));
+  const parts = contents.map(({ length }, i) => ({ path: join(dir, `ä${i}`), length }));
+  const all = contents.join("");
+  const write = () => writtenArchive([{ name: "a", sizeBytes: all.length, parts: () => parts }]);
+  t.ok((await write())["a"]?.toString() === all, "arrive in order");
+
+  const late = join(dir, "ä1100");
+  await truncate(late, 1);
+  await t.rejects(write(), { code: "data_loss" }, "a truncated one ends the archive");
+  await rm(late);
+  await symlink("ä1101", late);
+  await t.rejects(write(), { code: "ELOOP" }, "no link is followed");
 });
