@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import { SwarmError } from "../../../base/errors.ts";
-import { MB, MIB } from "../../../base/units.ts";
+import { KIB, MB, MIB } from "../../../base/units.ts";
 import type { TarEntry } from "../../../images/tar-entries.ts";
 import type { FileEntry } from "../../../model/node/file-entry.ts";
 import { parentOf } from "../../../model/project-files/fill-plan.ts";
@@ -17,6 +17,7 @@ import { hashOf, PRIVATE_FILE } from "./new-files.ts";
 export const ROOT = FILES_PATH.slice(1);
 /** The bits of a mode that are kept: not setuid, setgid and the sticky bit. */
 const PERMISSIONS = 0o777;
+const WRITE_BYTES = 256 * KIB;
 
 /** What an entry is made from. The content of a file is a range of the file that `unpack` has written. */
 export type Origin =
@@ -53,6 +54,9 @@ async function* contentOf(
   entries: Map<string, ImageEntry>,
 ): AsyncGenerator<Buffer, void> {
   let end = 0;
+  // A write for each small file would cost a trip through the thread pool.
+  const unwritten: Buffer[] = [];
+  let written = 0;
   for await (const { header, chunks } of archive) {
     const { type, size: bytes = 0, linkname } = header;
     const path = header.name.replace(/\/$/, "");
@@ -72,7 +76,10 @@ async function* contentOf(
       for await (const chunk of chunks) {
         hash.update(chunk);
         end += chunk.length;
-        yield chunk;
+        unwritten.push(chunk);
+        if (end - written < WRITE_BYTES) continue;
+        written = end;
+        yield Buffer.concat(unwritten.splice(0));
       }
       add({ kind: "file", start, end }, { hash: hash.digest("hex"), bytes, mode });
     } else if (type === "directory") {
@@ -82,6 +89,7 @@ async function* contentOf(
       add({ kind: "link", target: linkname }, entry);
     } else throw invalid(`${path} is not a file, directory or symbolic link`);
   }
+  yield Buffer.concat(unwritten);
 }
 
 function invalid(reason: string): SwarmError {
