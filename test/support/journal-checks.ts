@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
@@ -165,6 +165,31 @@ for (const [what, type, way, stillFiles, generated] of [
     const numRuns = EXAMPLES.length + generated;
     await t.resolves(assertProperty(property, { numRuns, examples: EXAMPLES }));
   });
+}
+
+for (const [what, script] of [
+  ["many files", "seq 2001 | xargs touch"],
+  ["a large file", "head -c 70M /dev/zero >1"],
+] as const) {
+  t.test(
+    `a new directory with ${what} is not copied again in the pause`,
+    { skip: unavailable("ext4") },
+    async t => {
+      const own = world(t, "ext4");
+      // The third reading of the clock follows the list.
+      const scripts = [":", ":", `mkdir "$1/new"; cd "$1/new"; ${script}`];
+      const nowMs = (): number => {
+        sh(scripts.shift() ?? ":", own.copy.from);
+        return Date.now();
+      };
+      const lastRound = await paused(false)(own, { ...realClock, nowMs });
+      const copiedAt = () => statSync(join(own.copy.to, "new/1"), { bigint: true }).birthtimeNs;
+      const before = copiedAt();
+      t.ok(await own.isShort(lastRound));
+      t.equal(copiedAt(), before);
+      t.doesNotThrow(own.isEqual);
+    },
+  );
 }
 
 const DOUBTS = [

@@ -4,7 +4,7 @@ import { orMissing } from "../../../base/errors.ts";
 import { BIG_NS_PER_S, MS_PER_S } from "../../../base/units.ts";
 import { type Changes, forEachFile, parentOf } from "./changes.ts";
 import { type InodeKey, keyOf } from "./file-events.ts";
-import { BLOCK_BYTES, type Listed, pathIn } from "./file-list.ts";
+import { BLOCK_BYTES, type Listed, NOT_IN_COPY, pathIn } from "./file-list.ts";
 import type { InodeIndex } from "./inode-index.ts";
 import { COARSE_TIME_MS } from "./rsync.ts";
 
@@ -46,16 +46,7 @@ export function isOverlayWork(path: string, hasNoPermissions: boolean): boolean 
 export async function changesOf(notes: Notes, signal: AbortSignal): Promise<Changes | null> {
   const { dir, index, noted, open, listedAtMs } = notes;
   const listed = await index.find(new Set([...noted.keys(), ...open]));
-  const named = new Set(
-    listed.flatMap(({ inode, type, path }) =>
-      type === "directory"
-        ? [...(noted.get(inode)?.names ?? [])].map(name => `${path}/${name}`)
-        : [],
-    ),
-  );
-  const isStable = (path: string): boolean =>
-    path === "" || (!named.has(path) && isStable(parentOf(path)));
-  const replaced = [...named].filter(path => isStable(parentOf(path)));
+  const { replaced, isStable } = replacedIn(listed, noted);
   const present = await walk(dir, replaced, signal);
   if (present === null) return null;
 
@@ -94,6 +85,37 @@ export async function changesOf(notes: Notes, signal: AbortSignal): Promise<Chan
   return { cleared: paths.filter(path => !staying.has(path)), files, others: [...others] };
 }
 
+/** What lies below the replaced directories now. Null if it is too much to tell, or changes too quickly. */
+export async function belowReplaced(
+  { dir, index, noted }: Pick<Notes, "dir" | "index" | "noted">,
+  signal: AbortSignal,
+): Promise<{ readonly count: number; readonly bytes: number } | null> {
+  const { replaced } = replacedIn(await index.find([...noted.keys()]), noted);
+  const present = await orMissing(walk(dir, replaced, signal), NOT_IN_COPY);
+  if (present === null) return null;
+  for (const path of replaced) present.delete(path);
+  return {
+    count: present.size,
+    bytes: present.values().reduce((sum, { bytes }) => sum + bytes, 0),
+  };
+}
+
+function replacedIn(
+  listed: readonly Listed[],
+  noted: Notes["noted"],
+): { readonly replaced: readonly string[]; readonly isStable: (path: string) => boolean } {
+  const named = new Set(
+    listed.flatMap(({ inode, type, path }) =>
+      type === "directory"
+        ? [...(noted.get(inode)?.names ?? [])].map(name => `${path}/${name}`)
+        : [],
+    ),
+  );
+  const isStable = (path: string): boolean =>
+    path === "" || (!named.has(path) && isStable(parentOf(path)));
+  return { replaced: [...named].filter(path => isStable(parentOf(path))), isStable };
+}
+
 /** Whether a file that was open for writing may have changed without an event. */
 async function mayBeWritten(dir: string, file: Listed, listedAtMs: number): Promise<boolean> {
   // A write sets the ctime when it begins, so it may have ended after the file was listed and copied.
@@ -109,6 +131,8 @@ interface Entry {
   readonly isDirectory: boolean;
   readonly isLinked: boolean;
   readonly hasNoPermissions: boolean;
+  /** On the disk. */
+  readonly bytes: number;
   readonly holes: number;
 }
 
@@ -139,13 +163,15 @@ async function walk(
 async function entryAt(dir: string, path: string): Promise<Entry | null> {
   const found = await statOf(dir, path);
   if (found === null) return null;
+  const bytes = Number(found.blocks) * BLOCK_BYTES;
   return {
     inode: keyOf(found.ino),
     isFile: found.isFile(),
     isDirectory: found.isDirectory(),
     isLinked: !found.isDirectory() && found.nlink > 1,
     hasNoPermissions: (found.mode & 0o777n) === 0n,
-    holes: Math.max(0, Number(found.size) - Number(found.blocks) * BLOCK_BYTES),
+    bytes,
+    holes: Math.max(0, Number(found.size) - bytes),
   };
 }
 

@@ -1,8 +1,9 @@
 import { lstat, realpath } from "node:fs/promises";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { orMissing } from "../../../base/errors.ts";
+import { MIB } from "../../../base/units.ts";
 import { isInside } from "../../../model/text/clean-path.ts";
-import { changesOf, isOverlayWork, type Noted } from "./changed-paths.ts";
+import { belowReplaced, changesOf, isOverlayWork, type Noted } from "./changed-paths.ts";
 import type { Changes } from "./changes.ts";
 import { mountPoints } from "./directories.ts";
 import { FileEvents, type InodeKey, keyOf } from "./file-events.ts";
@@ -13,6 +14,10 @@ import { openInodes } from "./open-inodes.ts";
 const READ_EVERY_MS = 100;
 /** Limits the memory of a journal to some 30 MB. */
 const NOTES_MAX = 200_000;
+/** More events in one read would hold up the daemon, while the kernel's queue grows further. */
+const EVENTS_AT_ONCE_MAX = 500_000;
+/** The changes that are too many to be left to a pause. */
+const BEHIND = { count: 2_000, bytes: 64 * MIB };
 /** A disk that has no room for the index must still be copied. */
 const NO_INDEX = ["ENOSPC", "EDQUOT", "EROFS", "EIO", "EOPNOTSUPP"];
 
@@ -69,10 +74,15 @@ export class Journal implements AsyncDisposable {
     return this.#events === null;
   }
 
-  /** Whether more than `max` changes have happened so far, or more than the journal could follow. */
-  exceeds(max: number): boolean {
+  /** Whether so much has changed that another live round would shorten the last one. */
+  async isBehind(signal: AbortSignal): Promise<boolean> {
     this.#read();
-    return this.#size > max;
+    if (this.#size > BEHIND.count) return true;
+    if (this.isLost) return false;
+    // A new or renamed directory is a single note, but all of it would be copied again.
+    const notes = { dir: this.#dir, index: this.#index, noted: this.#noted };
+    const below = await belowReplaced(notes, signal);
+    return below === null || below.count > BEHIND.count || below.bytes > BEHIND.bytes;
   }
 
   /** The list for the live round, which must copy nothing before the list is complete. */
@@ -125,8 +135,10 @@ export class Journal implements AsyncDisposable {
   }
 
   #read(): void {
+    let count = 0;
     for (const event of this.#events?.read() ?? []) {
-      if (event.kind === "gap" || this.#size >= NOTES_MAX) {
+      count += 1;
+      if (event.kind === "gap" || this.#size >= NOTES_MAX || count > EVENTS_AT_ONCE_MAX) {
         this.#overflow();
         return;
       }

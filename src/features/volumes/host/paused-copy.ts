@@ -18,8 +18,6 @@ import {
 } from "./rsync.ts";
 
 const LIVE_ROUNDS_MAX = 3;
-/** A live round during which more has changed is repeated, so that less is left for the pause. */
-const CHANGES_MAX = 2_000;
 /** Fewer files are cloned only in the pause, because each clone of a large file holds up its writers. */
 const CLONED_EARLY_MIN = 1_000;
 
@@ -67,7 +65,7 @@ export class PausedCopy implements AsyncDisposable {
       const journal = await Journal.start(from, dirname(to), clock, signal);
       this.#journal = journal;
       const outcome = await (isClone ? this.#clone(signal) : this.#rsync(signal));
-      const isBehind = journal?.exceeds(CHANGES_MAX) ?? false;
+      const isBehind = (await journal?.isBehind(signal)) ?? false;
       const isUsable = journal?.isLost === false;
       if (isUsable && outcome === "whole" && (!isBehind || round === LIVE_ROUNDS_MAX)) return;
       await this.#giveUpJournal(signal);
@@ -96,7 +94,9 @@ export class PausedCopy implements AsyncDisposable {
     const read = async (output: Readable): Promise<void> => {
       for await (const line of recordsOf(output, "\n")) hasFailed ||= !VANISHED.test(line);
     };
-    const command = ["sh", "-c", 'exec "$@" 2>&1', "sh", ...CLONE, `${from}/.`, to];
+    // A name that is replaced meanwhile may be read twice. `cp` must not write through its first copy, a link.
+    const clone = [...CLONE, "--remove-destination", `${from}/.`, to];
+    const command = ["sh", "-c", 'exec "$@" 2>&1', "sh", ...clone];
     const { code } = await runProgram([...WITH_DAEMON, ...command], { signal, read });
     return (code === 0 || code === 1) && !hasFailed ? "whole" : "partial";
   }
