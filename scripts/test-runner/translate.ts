@@ -73,7 +73,6 @@ export async function translate(files: readonly string[], folder = TRANSLATED): 
     platform: "node",
     target: "node26",
     format: "esm",
-    keepNames: true,
     define: PLACE,
     sourcemap: "linked",
     logLevel: "silent",
