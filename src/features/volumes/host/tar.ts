@@ -1,5 +1,7 @@
 import { statfs } from "node:fs/promises";
 import { basename, dirname } from "node:path";
+import { finished } from "node:stream/promises";
+import { withSignal } from "../../../base/async.ts";
 import { SwarmError } from "../../../base/errors.ts";
 import { MIB } from "../../../base/units.ts";
 import { MANIFEST } from "../../../model/project-files/fill-manifest.ts";
@@ -57,9 +59,10 @@ export async function exportFolder(
   const end = await runProgram(["sh", "-c", 'exec "$@" >&3', "sh", ...command], { stream, signal });
   const mayHaveChanged = startedAtMs !== null && end.code === CHANGED_CODE;
   if (end.code !== 0 && !mayHaveChanged) throw failureOf("tar", end);
-  if (startedAtMs === null) return;
-  const changed = await changedSince(dir, startedAtMs, signal);
-  if (changed === null && end.code === 0) return;
+  const changed = startedAtMs === null ? null : await changedSince(dir, startedAtMs, signal);
+  // The last bytes of tar may still wait for a slow reader, and the job's report must count them.
+  if (changed === null && end.code === 0)
+    return withSignal(finished(stream, { readable: false }), signal);
   const what = changed === null || changed === "/" ? "a file" : changed;
   throw new SwarmError(
     "failed_precondition",
