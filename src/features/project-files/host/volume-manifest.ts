@@ -36,21 +36,7 @@ export async function storedManifest(root: Directory): Promise<FillManifest | nu
   // Read the packed manifest first, so that a concurrent `hideManifest` cannot make both reads miss.
   const packed = await packedText(root);
   const found = (await orMissing(readFile(manifestPathOf(root.origin), "utf8"))) ?? packed;
-  return found === null ? null : parsed(found);
-}
-
-/** A release reads the same manifest about ten times. The reference is weak, because it may be large. */
-let lastParsed: WeakRef<FillManifest> | undefined;
-const texts = new WeakMap<FillManifest, string>();
-
-function parsed(source: string): FillManifest {
-  const last = lastParsed?.deref();
-  if (last !== undefined && texts.get(last) === source) return last;
-  const manifest = readManifest(source);
-  // This constant stands for any invalid text, and would keep it in memory for ever.
-  if (manifest !== NO_MANIFEST) texts.set(manifest, source);
-  lastParsed = new WeakRef(manifest);
-  return manifest;
+  return found === null ? null : readManifest(found);
 }
 
 /** Takes swarmd's own files out of the data. */

@@ -94,7 +94,7 @@ export class PausedCopy implements AsyncDisposable {
     const read = async (output: Readable): Promise<void> => {
       for await (const line of recordsOf(output, "\n")) hasFailed ||= !VANISHED.test(line);
     };
-    // A name that is replaced meanwhile may be read twice. `cp` must not write through its first copy, a link.
+    // `cp` may read a replaced name twice, and must not write through its first copy if that is a link.
     const clone = [...CLONE, "--remove-destination", `${from}/.`, to];
     const command = ["sh", "-c", 'exec "$@" 2>&1', "sh", ...clone];
     const { code } = await runProgram([...WITH_DAEMON, ...command], { signal, read });
