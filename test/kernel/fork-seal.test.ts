@@ -43,4 +43,13 @@ t.test("the seal of a fork on a stock kernel", { timeout: NO_TIMEOUT }, async t 
   await server.sh("systemctl stop swarmd.socket swarmd.service");
   await probes.assertSealed("without the daemon");
   t.equal(await server.sh("systemctl show -P MainPID swarmd"), "0\n", "nothing has started it");
+
+  await server.sh("sync");
+  await server.cutPower();
+  await server.powerOn();
+  await probes.watchHost();
+  await probes.assertSealed("after a reboot");
+  await probes.assertProductionIsOpen("after a reboot");
+
+  await probes.assertRunAndUpAreSealed();
 });
