@@ -48,7 +48,7 @@ async function besideDaemons(lab: Lab, work: () => Promise<Cost>): Promise<Sampl
   for (const pid of pids) await writeFile(`/proc/${pid}/clear_refs`, RESET_PEAK);
   const [beforeMb, ticks] = [peaksMb(), ticksOf(pids)];
   const cost = await work();
-  const daemonMb = Math.max(...peaksMb().map((mb, i) => mb - (beforeMb[i] ?? 0)));
+  const daemonMb = Math.max(0, ...peaksMb().map((mb, i) => mb - (beforeMb[i] ?? 0)));
   const daemonCpuS = (ticksOf(pids) - ticks) / TICKS_PER_S;
   if ((await electionsOf(lab)) > elections) throw new Error("the managers held an election");
   return { ...cost, daemonMb, daemonCpuS };
