@@ -210,6 +210,18 @@ t.test("a response that its program cuts off is an error", async t => {
   }
 });
 
+t.test("a response after early hints keeps its length, which shows a cut", async t => {
+  for (const method of ["GET", "POST"]) {
+    const [opening, response] = [open({ method, path: "/manual" }), await manual()];
+    response.writeEarlyHints({ link: "</shop.css>; rel=preload" });
+    response.writeHead(200, { "content-type": "text/html", "content-length": PAGE.length });
+    response.end(PAGE);
+    const received = await opening;
+    t.equal(received.headers["content-length"], `${PAGE.length}`);
+    received.destroy();
+  }
+});
+
 t.test("a request whose program fails gets 502, and is delivered once", async t => {
   let delivered = 0;
   const fail = (response: ServerResponse): void => {

@@ -63,10 +63,19 @@ const SHRINKS = ["!exact page", "!exact data !strong"];
 const UNENCODED = "Identity";
 const ENCODING = "res.hdr(content-encoding)";
 
-/** The rules by which the back gives that exemption, and the front removes it. */
+/**
+ * The rules by which the back gives that exemption, and the front removes it. HAProxy may cut a response
+ * that follows an `interim` one, such as `103 Early Hints`, and only its length shows that. No rule for HTTP
+ * sees an interim response, so the backends for tasks note it in a rule for TCP.
+ */
 export const EXEMPTION = {
+  interim: [
+    "  tcp-response inspect-delay 10m",
+    "  tcp-response content set-var(txn.interim) bool(1) if { status lt 200 }",
+  ],
   given: [
     ...RESPONSE_ACLS,
+    "  acl exact var(txn.interim) -m found",
     `  http-response add-header content-encoding ${UNENCODED} unless !page !data || ` +
       `{ ${ENCODING} -m found } || ${SHRINKS.join(" || ")}`,
   ],
@@ -104,8 +113,6 @@ export function compressionRules(isOff: string, hasAllowList: string): readonly 
   return [
     "  acl verbatim method HEAD",
     ...["range", "upgrade"].map(name => `  acl verbatim req.hdr(${name}) -m found`),
-    // HAProxy may cut a response that follows `100 Continue`, and only its length would show that.
-    "  acl verbatim req.hdr(expect) -m found",
     "  acl verbatim req.hdr(accept) -m beg text/event-stream",
     ...before30("  acl verbatim fc_http_major eq 2"),
     ...["cookie", "authorization"].map(name => `  acl credentials req.fhdr(${name}) -m found`),

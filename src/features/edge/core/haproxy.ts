@@ -1,6 +1,6 @@
 import { CLIENT_WAIT_MS } from "../../../model/state/client-wait.ts";
 import type { EdgeSettings } from "../../../model/state/edge.ts";
-import { GZIP_LINES, NEEDS_GZIP, PATH_SECTION } from "./compression.ts";
+import { EXEMPTION, GZIP_LINES, NEEDS_GZIP, PATH_SECTION } from "./compression.ts";
 import { MUST_REACH, REACH_SECTION } from "./health-path.ts";
 import { NO_VALUE, RULES } from "./maps.ts";
 import { LOG_LINES, LOG_SECTION, OWN_ANSWER } from "./request-log.ts";
@@ -112,13 +112,14 @@ const KEEP_ALIVE = [
 ];
 
 const REUSE = "  http-reuse always";
+const HTTP1_RULES = [REUSE, ...EXEMPTION.interim];
 
 /** The backends for each value of the label `swarmd.host.protocol`. */
 const BACKENDS = {
-  http: { server: SHORT, rules: [REUSE] },
-  "http-upload": { server: LONG, rules: [REUSE] },
-  https: { server: `${SHORT} ${TLS}`, rules: [REUSE] },
-  "https-upload": { server: `${LONG} ${TLS}`, rules: [REUSE] },
+  http: { server: SHORT, rules: HTTP1_RULES },
+  "http-upload": { server: LONG, rules: HTTP1_RULES },
+  https: { server: `${SHORT} ${TLS}`, rules: HTTP1_RULES },
+  "https-upload": { server: `${LONG} ${TLS}`, rules: HTTP1_RULES },
   h2c: {
     server: `${SHORT} proto h2`,
     rules: [
