@@ -8,13 +8,15 @@ export const UNCOMPRESSED = "without compression";
 export const COMPRESSION_ROWS = {
   size: "a page of 329 kB, as sent",
   small: "small GET of a browser",
-  cold: "small GET, each of another path",
+  ids: "small GET, each with another id in its path",
+  cold: "small GET, each of another name",
 } as const;
 
 const BROWSER = ["-H", "Accept-Encoding: gzip, deflate, br, zstd"];
 const REQUESTS = {
   [COMPRESSION_ROWS.small]: BROWSER,
-  [COMPRESSION_ROWS.cold]: [...BROWSER, "-s", `${import.meta.dirname}/other-paths.lua`],
+  [COMPRESSION_ROWS.ids]: [...BROWSER, "-s", `${import.meta.dirname}/other-ids.lua`],
+  [COMPRESSION_ROWS.cold]: [...BROWSER, "-s", `${import.meta.dirname}/other-names.lua`],
 };
 
 /** Measures with compression and without it, in turn. Leaves it turned on. */

@@ -1,4 +1,5 @@
 import { execFileSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import {
   createServer,
@@ -238,23 +239,23 @@ t.test("a request whose program fails gets 502, and is delivered once", async t 
   t.equal(delivered, 2);
 });
 
-t.test("a busy path skips the back until it needs compression", async t => {
+t.test("a busy path skips the back, whatever its id, until it needs compression", async t => {
   const admin = new AdminSocket(join(rig.dir, ADMIN_SOCKET), realClock);
   const skipped = async () =>
     Number(/^to-task,BACKEND,(?:\d*,){5}(\d+)/m.exec(await admin.ask("show stat"))?.[1]);
   const before = await skipped();
-  const busy = { path: "/busy" };
+  const busy = () => ({ path: `/busy/${randomUUID()}/total` });
   answer = { body: Buffer.from("hello") };
   await eventually(
     async () => {
-      for (let i = 0; i < 30; i += 1) await get(busy);
+      for (let i = 0; i < 30; i += 1) await get(busy());
       return (await skipped()) > before;
     },
     { what: "requests skip the back" },
   );
   answer = {};
-  await get(busy);
-  t.equal(await encodingOf(busy), "gzip");
+  await get(busy());
+  t.equal(await encodingOf(busy()), "gzip");
 });
 
 t.test("the setting turns compression off and on without a reload", async t => {

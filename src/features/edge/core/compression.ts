@@ -83,6 +83,8 @@ export const EXEMPTION = {
 } as const;
 
 const PATH_TABLE = "paths";
+/** A part of a path with a digit is taken for an id, so `/orders/17` and `/orders/18` count as one path. */
+const PATH_KEY = "base,regsub(/[^/0-9]*[0-9][^/]*,/,g),crc32";
 /**
  * Lets a busy path skip the back if none of its responses needs compression, because the second pass would
  * slow down small responses. The table counts a path's successes (`gpc1`) and the responses that need
@@ -120,7 +122,7 @@ export function compressionRules(isOff: string, hasAllowList: string): readonly 
     `  http-request set-var(txn.gzip) bool(1) if ${wanted}`,
     "  acl gzip var(txn.gzip) -m found",
     `  http-request unset-var(txn.gzip) if gzip !own credentials || gzip !own ${hasAllowList}`,
-    `  http-request track-sc1 base32 table ${PATH_TABLE} if gzip METH_GET`,
+    `  http-request track-sc1 ${PATH_KEY} table ${PATH_TABLE} if gzip METH_GET`,
     `  http-request set-var(txn.small) bool(1) if gzip ${isBusy} { sc1_get_gpc0 eq 0 }`,
     ...RESPONSE_ACLS,
     "  http-response sc-inc-gpc1(1) if gzip { status 200 }",
