@@ -186,7 +186,7 @@ async function setBucket(
       const force = true; // The last writer was checked above.
       await ctx.catalog.takeOver({ ...row, createdAtMs: ctx.nowMs }, force, signal);
     }
-    await removeBucket(ctx, { keepsCopies: true });
+    await removeBucket(ctx);
     await ctx.submit([{ op: "create", table: "bucket", row }]);
   });
   const ids = readyNodes(ctx).map(({ id }) => id);
@@ -203,9 +203,9 @@ async function setBucket(
 
 /**
  * Unsets the bucket. Its row is deleted before the backups' rows, so that the leader adds none meanwhile.
- * With `keepsCopies`, the held copies that are needed stay for the next bucket.
+ * The held copies that are needed stay for the next bucket: after `down --volumes`, one is all that is left.
  */
-async function removeBucket(ctx: OperationContext, { keepsCopies = false } = {}): Promise<None> {
+async function removeBucket(ctx: OperationContext): Promise<void> {
   const { view } = ctx;
   if (bucketOf(view)) {
     // STORED(0.3): a bucket that was set by that release has its own writer id, which must be preserved.
@@ -217,16 +217,25 @@ async function removeBucket(ctx: OperationContext, { keepsCopies = false } = {})
   }
   const carried = new Set<string>();
   for (const row of withNeededCopy(view)) {
-    if (keepsCopies) {
-      await ctx.submit(carryOver(row, ctx.nowMs));
-      carried.add(row.id);
-    } else ctx.warn(`the last backup of ${row.id} has not reached the bucket, and is discarded`);
+    await ctx.submit(carryOver(row, ctx.nowMs));
+    carried.add(row.id);
   }
   const others = [...view.table("backups").all()].filter(({ id }) => !carried.has(id));
   await submitInParts(
     ctx,
     others.map(({ id }): Change => ({ op: "delete", table: "backups", id })),
   );
+}
+
+async function unsetBucket(ctx: OperationContext): Promise<None> {
+  const { view } = ctx;
+  await ctx.exclusive(["bucket"], () => removeBucket(ctx));
+  for (const { id, unsent } of withNeededCopy(view)) {
+    ctx.warn(
+      `the last backup of ${id} has not reached the bucket. It stays on ` +
+        `${nodeHostname(view, unsent?.nodeId ?? "")}, and is uploaded after the next swarmd bucket set`,
+    );
+  }
   return {};
 }
 
@@ -337,7 +346,7 @@ export const BUCKET_OPERATIONS = {
     kind: "write",
     repeatable: true,
     access: ADMINS,
-    run: (ctx: OperationContext) => ctx.exclusive(["bucket"], () => removeBucket(ctx)),
+    run: unsetBucket,
   }),
   "bucket.resume": operation({
     kind: "write",

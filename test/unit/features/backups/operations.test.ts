@@ -3,6 +3,7 @@ import { GIB } from "../../../../src/base/units.ts";
 import type { BucketCatalog, NodeAsker } from "../../../../src/control/ports.ts";
 import { newBackup } from "../../../../src/features/backups/core/bucket-view.ts";
 import { withheldUntil } from "../../../../src/features/backups/core/former-owners.ts";
+import { neededShadowCopies } from "../../../../src/features/backups/core/needed-copies.ts";
 import { lastOrderOf, writerOf } from "../../../../src/features/backups/core/receipts.ts";
 import type { Snapshot } from "../../../../src/model/node/backup-work.ts";
 import { STACK_LABEL } from "../../../../src/model/state/stack-names.ts";
@@ -402,7 +403,7 @@ t.test("the weekly start stays until it is turned off, which forgets its results
   t.strictSame([stored()?.startsWeekly, stored()?.startChecks], [false, []]);
 });
 
-t.test("a held copy stays for another bucket, and `unset` warns that it is discarded", async t => {
+t.test("a held copy stays for another bucket, also after `unset`", async t => {
   const { store, client, warn, warnings } = await world();
   const unsent = { nodeId: "w1", atMs: 3, isBeforeDown: true } as const;
   const kept = { unsent, removedAtMs: [4] };
@@ -411,5 +412,9 @@ t.test("a held copy stays for another bucket, and `unset` warns that it is disca
   await client.call("bucket.set", { ...ACCESS, address: "/mnt/other" }, never, warn);
   t.match([...store.view.table("backups").all()], exactly([{ id: "old", ...kept, last: null }]));
   await client.call("bucket.unset", {}, never, warn);
-  t.strictSame(warnings, ["the last backup of old has not reached the bucket, and is discarded"]);
+  t.match(warnings, exactly([/^the last backup of old has not reached the bucket. It stays on /]));
+  t.strictSame(neededShadowCopies(store.view, []).get("w1"), ["old"]);
+  await client.call("bucket.set", ACCESS, never);
+  const { backups } = await client.call("bucket.status", {}, never);
+  t.hasStrict(backups.at(-1), { name: "old", unsentAtMs: 3, isBusy: true });
 });
