@@ -17,6 +17,7 @@ import koffi from "koffi";
 import t, { type Test } from "tap";
 import { withSignal } from "../../src/base/async.ts";
 import { silentLogger } from "../../src/base/logger.ts";
+import { MIB } from "../../src/base/units.ts";
 import { BucketWork } from "../../src/features/backups/host/bucket-work.ts";
 import { Directory } from "../../src/features/project-files/host/directory.ts";
 import {
@@ -25,10 +26,13 @@ import {
   storedManifest,
 } from "../../src/features/project-files/host/volume-manifest.ts";
 import { HostVolumes } from "../../src/features/volumes/host/host-volumes.ts";
+import { receiveFolder, sendFolder } from "../../src/features/volumes/host/rsync.ts";
 import type { Permitted } from "../../src/model/node/permitted.ts";
 import type { JobReport, LocalJob, StreamJob } from "../../src/model/node/volume-work.ts";
 import { NO_MANIFEST } from "../../src/model/project-files/fill-plan.ts";
+import { joinStreams } from "../../src/rpc/tunnel/stream.ts";
 import { realClock } from "../../src/system/real.ts";
+import { loopbackPair } from "../../src/system/sockets/loopback-pair.ts";
 import { labUnavailable } from "../support/e2e.ts";
 import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import { FolderEngine } from "../support/folder-engine.ts";
@@ -259,6 +263,28 @@ t.test("a copy that breaks off is never installed, and its stage goes", { skip }
   const { answers } = hostOf("b", b.disk).host;
   await answers["keep-stages"]({ kind: "keep-stages", ids: [] }, signal);
   t.equal(b.disk.volumes.size, 1, "the next daemon removes the stage when the move has ended");
+});
+
+t.test("a live round ends if a listed file has become a FIFO", { skip }, async t => {
+  const root = t.testdir({ from: {}, to: {} });
+  const { signal } = new AbortController();
+  sh('cd "$1/from"; head -c 64M /dev/zero >a; echo b >b; echo c >c', root);
+  const [source, target] = [await loopbackPair(signal), await loopbackPair(signal)];
+  joinStreams(source.near, target.far);
+  // The sockets cannot hold all of `a`, so rsync has not opened `b` yet.
+  source.near.on("data", function replace() {
+    if (source.near.bytesRead < MIB) return;
+    source.near.off("data", replace);
+    sh('cd "$1/from"; rm b; mkfifo b', root);
+  });
+  const live = { isLive: true };
+  const [, isWhole] = await Promise.all([
+    sendFolder({ dir: join(root, "from"), stream: source.far, signal }, live, join(root, "run")),
+    receiveFolder({ dir: join(root, "to"), stream: target.near, signal }, live).finally(() =>
+      target.near.destroy(),
+    ),
+  ]);
+  t.strictSame([isWhole, readdirSync(join(root, "to"))], [false, ["a", "c"]]);
 });
 
 t.test("a full disk ends a copy and an import at once", { skip }, async t => {

@@ -40,6 +40,16 @@ munge symlinks = no
 `;
 
 /**
+ * The shell command of the sender. If a listed file has become a FIFO, rsync waits for ever to open it. So
+ * a sender that has not woken for two seconds gets a SIGCHLD. That fails the open, after which rsync goes on
+ * and ends with code 23. Its other waits continue after the signal.
+ */
+const SEND = `while sleep 2 && now=$(grep ctxt_switches /proc/$$/status); do
+  [ "$now" != "$last" ] || kill -s CHLD $$; last=$now
+done >/dev/null 2>&1 &
+exec rsync --daemon --config="$SWARMD_CONFIG"`;
+
+/**
  * The shell command that rsync runs in place of a TCP connection. It connects rsync (on stdin and stdout)
  * with the stream (file descriptor 3), and ends when the stream ends.
  */
@@ -81,12 +91,13 @@ export async function hasRsync(signal: AbortSignal): Promise<boolean> {
   return end.code === 0;
 }
 
-async function writeSenderConfig(runDir: string): Promise<string> {
+/** Writes the sender's configuration, and returns the variables that `SEND` needs. */
+async function senderEnv(dir: string, runDir: string): Promise<Record<string, string>> {
   const config = join(runDir, "rsyncd.conf");
   await mkdir(runDir, { recursive: true, mode: 0o700 });
   // Another sender may be reading the file, so it is not truncated.
   await writeFile(config, SENDER_CONFIG, { flag: constants.O_WRONLY | constants.O_CREAT });
-  return config;
+  return { SWARMD_CONFIG: config, SWARMD_VOLUME: dir };
 }
 
 /** Sends the list of the directory's files, and then serves it. */
@@ -105,14 +116,11 @@ export async function serveFolder(
   { dir, stream, signal }: Transfer,
   runDir: string,
 ): Promise<void> {
-  const config = await writeSenderConfig(runDir);
+  const env = await senderEnv(dir, runDir);
   // Give rsync a TCP socket as stdin. Otherwise rsync 3.5.1 serves the directory to everybody on port 873.
   const { near, far } = await loopbackPair(signal);
   joinStreams(stream, near);
-  const options = { socket: far, signal, env: { SWARMD_VOLUME: dir } };
-  await runProgram(["rsync", "--daemon", `--config=${config}`], options).finally(() =>
-    far.destroy(),
-  );
+  await runProgram(["sh", "-c", SEND], { socket: far, signal, env }).finally(() => far.destroy());
 }
 
 /** Makes the directory equal to the sender's, and flushes it to disk. Returns what `copyFolder` does. */
@@ -265,11 +273,7 @@ export async function overwriteFolder(
 }
 
 async function localSender({ from, runDir }: LocalCopy): Promise<Record<string, string>> {
-  return {
-    RSYNC_CONNECT_PROG: 'exec rsync --daemon --config="$SWARMD_CONFIG"',
-    SWARMD_CONFIG: await writeSenderConfig(runDir),
-    SWARMD_VOLUME: from,
-  };
+  return { RSYNC_CONNECT_PROG: SEND, ...(await senderEnv(from, runDir)) };
 }
 
 /** Runs rsync so that it compares every file that the lists show as changed, with `--sparse` if that pays. */
