@@ -3,7 +3,8 @@ import { closeSync, constants, openSync, readFileSync, readlinkSync } from "node
 import { join, posix } from "node:path";
 import { Readable } from "node:stream";
 import { type Header, pack } from "tar-stream";
-import { contentDigest } from "../../src/images/content.ts";
+import { digestOf } from "../../src/images/archive-index.ts";
+import { filesConfig, filesDigest } from "../../src/images/content.ts";
 import type { FileEntry } from "../../src/model/node/file-entry.ts";
 import {
   ACCESS_LABEL,
@@ -95,23 +96,9 @@ async function imageOf(
   const all = withMountPoints(entries, source.covered);
   const files = all.map(entry => tarFileOf(root, entry));
   const layer = Buffer.concat(await tar(files));
-  const Layers = [`sha256:${createHash("sha256").update(layer).digest("hex")}`];
-  const created = EPOCH.toISOString();
-  const config = {
-    architecture,
-    os: "linux",
-    created,
-    config: {},
-    rootfs: { type: "layers", diff_ids: Layers },
-    history: [{ created }],
-  };
+  const layerDigest = digestOf(layer);
+  const config = filesConfig(architecture, layerDigest);
   const manifest = [{ Config: "config.json", RepoTags: [source.name], Layers: ["layer.tar"] }];
-  const digest = contentDigest({
-    Architecture: architecture,
-    Os: "linux",
-    RootFS: { Layers },
-    Config: null,
-  });
   const archive = async (isCompressed = false): Promise<Readable> =>
     Readable.from(
       await tar([
@@ -134,7 +121,7 @@ async function imageOf(
         return path === "" && isDirectory ? [] : [[path || SINGLE_FILE, { ...entry, hash }]];
       }),
     );
-  const image = `${source.name}@${digest}`;
+  const image = `${source.name}@${filesDigest(architecture, layerDigest)}`;
   const labels = {
     ...traitLabels(all),
     ...pathsLabel(KEYS_LABEL, keys),

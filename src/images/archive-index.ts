@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { parseImageReference } from "../model/text/reference.ts";
 import type { ArchiveFile } from "./archive-writer.ts";
 
@@ -24,6 +25,42 @@ export interface ImageInArchive {
   /** The digests of the configuration and the layers for this host. */
   readonly config: string;
   readonly layers: readonly string[];
+}
+
+export interface ArchiveLayer extends Omit<ArchiveFile, "name"> {
+  readonly digest: string;
+}
+
+/** The archive of an image with uncompressed layers, without the first `skip` of them. */
+export function archiveFiles(
+  name: string,
+  config: Buffer,
+  layers: readonly ArchiveLayer[],
+  skip: number,
+): readonly ArchiveFile[] {
+  const id = digestOf(config);
+  const manifest = jsonBytes({
+    schemaVersion: 2,
+    mediaType: `${OCI}.manifest.v1+json`,
+    config: { mediaType: `${OCI}.config.v1+json`, digest: id, size: config.length },
+    layers: layers.map(({ digest, sizeBytes: size }) => ({
+      mediaType: `${OCI}.layer.v1.tar`,
+      digest,
+      size,
+    })),
+  });
+  const digest = digestOf(manifest);
+  const root = { mediaType: `${OCI}.manifest.v1+json`, digest, size: manifest.length };
+  return [
+    ...indexFiles({ name, root, config: id, layers: layers.map(layer => layer.digest) }),
+    fileOf(blobName(digest), manifest),
+    fileOf(blobName(id), config),
+    ...layers.slice(skip).map(layer => ({ ...layer, name: blobName(layer.digest) })),
+  ];
+}
+
+export function digestOf(content: Buffer): string {
+  return `sha256:${createHash("sha256").update(content).digest("hex")}`;
 }
 
 /**

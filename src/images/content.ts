@@ -75,6 +75,26 @@ export function contentDigest(image: ImageContent): string {
   return literalDigest({ ...image, Config });
 }
 
+/** The image of a project's path has no time, so that all checkouts make the same one. */
+export const FILES_CREATED = "1970-01-01T00:00:00.000Z";
+
+/** The configuration of the image of a project's path, whose only layer has this digest. */
+export function filesConfig(architecture: string, layer: string): object {
+  return {
+    architecture,
+    os: "linux",
+    created: FILES_CREATED,
+    config: {},
+    rootfs: { type: "layers", diff_ids: [layer] },
+    history: [{ created: FILES_CREATED }],
+  };
+}
+
+/** The `contentDigest` of the image with that configuration. */
+export function filesDigest(Architecture: string, layer: string): string {
+  return contentDigest({ Architecture, Os: "linux", RootFS: { Layers: [layer] }, Config: null });
+}
+
 /**
  * The digest of the configuration as this Engine shows it. For most images it equals `contentDigest`.
  *

@@ -10,6 +10,7 @@ import type { StateStore } from "../state/ports.ts";
 import type { ImageArchives } from "./archives.ts";
 import { essentialImages, imagesToArchive, keyOf, MANAGER_COPIES_MIN } from "./core/ranks.ts";
 import { neededImages } from "./core/rights.ts";
+import { isFileImage } from "./file-images.ts";
 import { type ImageHolds, imageKey } from "./holds.ts";
 import type { ImageReservations } from "./reservations.ts";
 import type { ImageStore } from "./store.ts";
@@ -157,7 +158,7 @@ class Copies {
       return false;
     }
     const failures = new Map<string, unknown>();
-    const held = new Set<string>();
+    const [present, held] = [new Set<string>(), new Set<string>()];
     for (const image of needed) {
       const lastFailure = this.#failures.get(image);
       const isEssential = this.#essential.has(keyOf(image));
@@ -170,9 +171,12 @@ class Copies {
         // `#takeOld` fetches the missing images of older releases afterwards.
         if (found === null) continue;
         await images.store.markUsed(image, found);
-        const isHeld = held.has(imageKey(image)) || heldIds.get(image) === found.Id;
-        if (!isHeld) await images.holds.hold(image, found, signal);
-        held.add(imageKey(image));
+        present.add(image);
+        if (!isFileImage(found)) {
+          const isHeld = held.has(imageKey(image)) || heldIds.get(image) === found.Id;
+          if (!isHeld) await images.holds.hold(image, found, signal);
+          held.add(imageKey(image));
+        }
         if (archived.includes(image)) await images.archives.save(image, found, signal);
       } catch (error) {
         signal.throwIfAborted();
@@ -184,7 +188,7 @@ class Copies {
     }
     this.#failures = failures;
     await this.#takeOld(
-      needed.filter(image => !held.has(imageKey(image)) && !failures.has(image)),
+      needed.filter(image => !present.has(image) && !failures.has(image)),
       signal,
     );
     return true;

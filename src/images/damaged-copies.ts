@@ -3,6 +3,7 @@ import { basename, dirname, join } from "node:path";
 import { errorMessage, isSwarmError, orMissing, orNull, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { DockerEngine } from "../engine/docker-engine.ts";
+import { givenName } from "../model/service/options/cluster-image.ts";
 import type { ImageAnswer } from "./content.ts";
 import { isHold } from "./holds.ts";
 import { DRIVER, layersOf, truncatedFile } from "./layer-files.ts";
@@ -80,6 +81,10 @@ export class DamagedCopies {
     this.#logger.warn("removed a damaged image", { image: RepoTags?.[0] ?? Id });
     return true;
   }
+}
+
+export function differentImage(image: string): SwarmError {
+  return new SwarmError("data_loss", `a manager sent a different image than ${givenName(image)}`);
 }
 
 export function damagedImage(name: string, damage: string): SwarmError {

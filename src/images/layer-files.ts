@@ -7,7 +7,7 @@ import { createGunzip } from "node:zlib";
 import { SwarmError } from "../base/errors.ts";
 import { LineSplitter } from "../base/lines.ts";
 import { MAX_LINE_CHARS } from "../engine/json-lines.ts";
-import { blobName, fileOf, indexFiles, jsonBytes, OCI } from "./archive-index.ts";
+import { type ArchiveLayer, archiveFiles } from "./archive-index.ts";
 import type { ArchiveFile, Part } from "./archive-writer.ts";
 import type { ImageAnswer } from "./content.ts";
 
@@ -63,30 +63,10 @@ export async function filesOfImage(
 ): Promise<readonly ArchiveFile[] | null> {
   const stored = layersOf(image);
   if (stored === null) return null;
-  const { Id } = image;
-  const { database, layers } = stored;
-  const digests = layers.map(layer => layer.digest);
-  const files: ArchiveFile[] = [];
-  for (const layer of layers) files.push(await layerFile(layer));
-  const config = await readFile(join(database, "imagedb/content", ...Id.split(":")));
-  const manifest = jsonBytes({
-    schemaVersion: 2,
-    mediaType: `${OCI}.manifest.v1+json`,
-    config: { mediaType: `${OCI}.config.v1+json`, digest: Id, size: config.length },
-    layers: files.map(({ sizeBytes: size }, i) => ({
-      mediaType: `${OCI}.layer.v1.tar`,
-      digest: digests[i],
-      size,
-    })),
-  });
-  const digest = `sha256:${createHash("sha256").update(manifest).digest("hex")}`;
-  const root = { mediaType: `${OCI}.manifest.v1+json`, digest, size: manifest.length };
-  return [
-    ...indexFiles({ name, root, config: Id, layers: digests }),
-    fileOf(blobName(digest), manifest),
-    fileOf(blobName(Id), config),
-    ...files.slice(skip),
-  ];
+  const layers: ArchiveLayer[] = [];
+  for (const layer of stored.layers) layers.push(await layerFile(layer));
+  const config = await readFile(join(stored.database, "imagedb/content", ...image.Id.split(":")));
+  return archiveFiles(name, config, layers, skip);
 }
 
 /** Where the Engine has an image's layers, the lowest first. Null for other drivers. */
@@ -140,14 +120,14 @@ function chainsOf(layers: readonly string[]): readonly string[] {
   return chains;
 }
 
-async function layerFile(layer: Layer): Promise<ArchiveFile> {
+async function layerFile(layer: Layer): Promise<ArchiveLayer> {
   let sizeBytes = sizes.get(layer.digest) ?? 0;
   if (sizeBytes === 0) {
     for await (const lines of linesOf(layer))
       for (const line of lines) sizeBytes += line.size ?? bytesOf(line).length;
     sizes.set(layer.digest, sizeBytes);
   }
-  return { name: blobName(layer.digest), sizeBytes, parts: () => partsOf(layer) };
+  return { digest: layer.digest, sizeBytes, parts: () => partsOf(layer) };
 }
 
 /** Yields a layer's archive as bytes and files. Paths are latin1 strings, because names need not be UTF-8. */

@@ -5,6 +5,7 @@ import type { DockerEngine } from "../engine/docker-engine.ts";
 import type { Disk } from "../model/state/disk.ts";
 import { ImageArchives } from "./archives.ts";
 import { EngineImages } from "./engine-images.ts";
+import { FileImages } from "./file-images.ts";
 import { ImageHolds } from "./holds.ts";
 import { LastImages } from "./last-images.ts";
 import { PulledImages } from "./pulled-images.ts";
@@ -21,6 +22,7 @@ const FOLDER_KEPT_MS = MS_PER_MINUTE;
 /** The images of a node, and its ways to get others. */
 export interface NodeImages extends Pick<ImageRoomDeps, "measure"> {
   readonly store: ImageStore;
+  readonly files: FileImages;
   readonly holds: ImageHolds;
   readonly archives: ImageArchives;
   readonly taker: ImageTaker;
@@ -54,13 +56,15 @@ export function nodeImages(dir: string, deps: NodeImagesDeps): NodeImages {
   const pushed = new PushedTags(join(dir, "pushed-images.json"), logger);
   const last = new LastImages(join(dir, "last-images.json"), logger);
   const pulled = new PulledImages(join(dir, "pulled-images.json"), deps);
-  const store = new ImageStore(engine, deps, pushed, last);
+  const files = new FileImages(engine, deps);
+  const store = new ImageStore(engine, deps, pushed, last, files);
   const reservations = new ImageReservations(clock);
   const archives = new ImageArchives(join(dir, "image-archives"), { ...deps, store, room });
   const taker = new ImageTaker({ ...deps, store, room, archives });
   const puller = new ImagePuller({ ...deps, taker, pulled, room, reservations });
   return {
     store,
+    files,
     holds: new ImageHolds(engine),
     archives,
     taker,

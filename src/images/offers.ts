@@ -187,9 +187,14 @@ export class ImageOffers {
   }
 
   /** See `ImageStore.loadPushed`. */
-  loadPushed(archive: EngineBody, signal: AbortSignal, skip = 0): Promise<readonly LoadMessage[]> {
+  loadPushed(
+    archive: EngineBody,
+    signal: AbortSignal,
+    skip = 0,
+    announced = "",
+  ): Promise<readonly LoadMessage[]> {
     const { store, room } = this.#deps;
-    return room.transfer(SENT, own => store.loadPushed(archive, own, skip), signal);
+    return room.transfer(SENT, own => store.loadPushed(archive, own, skip, announced), signal);
   }
 
   /**

@@ -9,6 +9,7 @@ import type { Disk } from "../model/state/disk.ts";
 import type { ImageArchives } from "./archives.ts";
 import type { ImageAnswer } from "./content.ts";
 import type { Surplus } from "./core/ranks.ts";
+import type { FileImages } from "./file-images.ts";
 import { isHold } from "./holds.ts";
 import { isBroughtBy, type PulledImages } from "./pulled-images.ts";
 import { type ImageReservations, RESERVED_MS } from "./reservations.ts";
@@ -21,6 +22,7 @@ const NEGLIGIBLE_SHARE = 1 / 5_000;
 export interface ImageRemoverDeps {
   readonly engine: DockerEngine;
   readonly store: Pick<ImageStore, "has" | "release" | "tagsGoingWith">;
+  readonly files: Pick<FileImages, "find" | "remove">;
   readonly archives: Pick<ImageArchives, "has">;
   readonly pulled: PulledImages;
   readonly room: Pick<ImageRoom, "isShort" | "waiting">;
@@ -112,13 +114,18 @@ export class ImageRemover {
     disk: Disk,
     signal: AbortSignal,
   ): Promise<void> {
-    const { engine, store, pulled, onRemoved, logger } = this.#deps;
+    const { engine, store, files, pulled } = this.#deps;
+    const isNegligible = ({ Size }: ImageAnswer): boolean =>
+      rank !== "unneeded" && Size < disk.totalBytes * NEGLIGIBLE_SHARE;
+    const asFile = await files.find(name, signal);
+    if (asFile !== null && !isNegligible(asFile) && (await files.remove(name, signal)))
+      await this.#report(name, rank, signal);
     const ref = (await pulled.find(name))?.id ?? name;
     const found: ImageAnswer | null = await orNull(
       engine.docker(signal).getImage(encodeURI(ref)).inspect(),
     );
     if (found === null) return pulled.forget(ref);
-    if (rank !== "unneeded" && found.Size < disk.totalBytes * NEGLIGIBLE_SHARE) return;
+    if (isNegligible(found)) return;
     const record = await pulled.find(found.Id);
     // swarmd's own tags, which mark images that were received from or offered to the cluster.
     const received = (found.RepoTags ?? []).filter(tag => shortDigestOf(tag) !== "");
@@ -136,8 +143,12 @@ export class ImageRemover {
       if (!isReleased) return;
     }
     if (record !== undefined) await pulled.remove(found, signal);
-    logger.info("removed an image to free disk space", { image: name, rank });
-    await onRemoved(name, signal);
+    await this.#report(name, rank, signal);
+  }
+
+  #report(name: string, rank: keyof Surplus, signal: AbortSignal): Promise<void> {
+    this.#deps.logger.info("removed an image to free disk space", { image: name, rank });
+    return this.#deps.onRemoved(name, signal);
   }
 
   /**

@@ -13,16 +13,18 @@ import {
   nameOnNode,
   shortDigestOf,
 } from "../model/service/options/cluster-image.ts";
+import { isFilesImage, isFilesName } from "../model/service/options/project-files.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
 import { countShared, knownLayers } from "./archive-index.ts";
 import { ArchiveWriter } from "./archive-writer.ts";
 import { filesOfBlobs, layerBlobs } from "./blob-files.ts";
 import type { KnownLayers } from "./checked-archive.ts";
-import { contentDigest, type ImageAnswer, volumesOf } from "./content.ts";
+import { contentDigest, type ImageAnswer, matchesDigest, volumesOf } from "./content.ts";
 import { areLayers } from "./core/archive-filter.ts";
 import { copyNameOf, mayHaveCopy, neededAs } from "./core/registry-copies.ts";
-import { DamagedCopies, damagedImage } from "./damaged-copies.ts";
+import { DamagedCopies, damagedImage, differentImage } from "./damaged-copies.ts";
 import { EngineImages, type EngineImagesDeps, hasContainerdStore } from "./engine-images.ts";
+import { type FileImages, filesOfFileImage, isFileImage } from "./file-images.ts";
 import { ImageHolds } from "./holds.ts";
 import type { LastImages } from "./last-images.ts";
 import { filesOfImage } from "./layer-files.ts";
@@ -85,6 +87,9 @@ export interface ImageArchive extends EngineBody {
  *
  * An Engine keeps its images in one of two stores, the *classic* one or containerd's. containerd's has each
  * layer as a compressed file, a *blob*, whose digest differs from that of the layer.
+ *
+ * The images of projects' paths arrive in `files` instead. The Engine has them only if swarmd cannot reach
+ * its folder, or after a restore from the bucket. STORED(0.8): that release loaded them all into the Engine.
  */
 export class ImageStore {
   readonly #engine: DockerEngine;
@@ -94,6 +99,7 @@ export class ImageStore {
   readonly damaged: DamagedCopies;
   /** Remembers the image that each service last ran, even after the service's removal. */
   readonly last?: LastImages | undefined;
+  readonly #files: FileImages | undefined;
 
   /** @param pushed - records the tags of pushes. Without it, they are never removed. */
   constructor(
@@ -101,7 +107,9 @@ export class ImageStore {
     deps: EngineImagesDeps,
     pushed: PushedTags | null = null,
     last?: LastImages,
+    files?: FileImages,
   ) {
+    this.#files = files;
     this.last = last;
     this.#pushed = pushed;
     this.#engine = engine;
@@ -238,6 +246,8 @@ export class ImageStore {
    * too, if it has the user's name or has lost its tag in a prune.
    */
   async findAny(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
+    const asFile = await this.#findFile(image, signal);
+    if (asFile !== null) return asFile;
     const own = nameOnNode(image);
     const hex = contentHexOf(image);
     const tagged = await this.#images.withDigest(own, hex, signal);
@@ -252,8 +262,14 @@ export class ImageStore {
     return null;
   }
 
+  async #findFile(image: string, signal: AbortSignal): Promise<ImageAnswer | null> {
+    const found = isFilesImage(image) && (await this.#files?.find(nameOnNode(image), signal));
+    return found && matchesDigest(found, contentHexOf(image)) ? found : null;
+  }
+
   /** Whether this node has this content under this very name. `find` accepts the content under any name. */
   async hasNamed(image: string, signal: AbortSignal): Promise<boolean> {
+    if ((await this.#findFile(image, signal)) !== null) return true;
     for (const name of [nameOnNode(image), givenName(image)]) {
       if ((await this.#images.withDigest(name, contentHexOf(image), signal)) !== null) return true;
     }
@@ -358,13 +374,12 @@ export class ImageStore {
   /** The names of the cluster's images on this node, whether or not anything needs them. */
   async held(signal: AbortSignal): Promise<readonly string[]> {
     const names = (await this.#images.list(signal)).flatMap(({ RepoTags }) => RepoTags ?? []);
-    const held: string[] = [];
+    const held = new Set(await this.#files?.names(signal));
     for (const name of names) {
       const hex = shortDigestOf(name);
-      if (hex !== "" && (await this.#images.withDigest(name, hex, signal)) !== null)
-        held.push(name);
+      if (hex !== "" && (await this.#images.withDigest(name, hex, signal)) !== null) held.add(name);
     }
-    return held;
+    return [...held];
   }
 
   /**
@@ -400,6 +415,7 @@ export class ImageStore {
    * name. Returns false if it stays, because containers use it.
    */
   async release(name: string, signal: AbortSignal): Promise<boolean> {
+    const wasFile = (await this.#files?.remove(name, signal)) === true;
     try {
       // Remove swarmd's own name last, so that the next sweep finds the image if the Engine refuses.
       for (const tag of await this.tagsGoingWith(name, signal))
@@ -408,7 +424,7 @@ export class ImageStore {
       await this.#images.remove(name, signal);
       return true;
     } catch (error) {
-      if (isSwarmError(error, "already_exists") || isSwarmError(error, "not_found")) return false;
+      if (isSwarmError(error, "already_exists") || isSwarmError(error, "not_found")) return wasFile;
       throw error;
     }
   }
@@ -421,6 +437,7 @@ export class ImageStore {
     signal: AbortSignal,
   ): Promise<ImageArchive> {
     const name = nameOnNode(image);
+    if (isFileImage(found)) return new ArchiveWriter(filesOfFileImage(found, name, skip));
     try {
       const content = await this.#images.contentOf(found, signal);
       const files = await (content === null
@@ -500,12 +517,20 @@ export class ImageStore {
     return messages;
   }
 
-  /** Like `loadAny`, for images pushed for services. Their tags are removed once no service needs them. */
+  /**
+   * Like `loadAny`, for images pushed for services. Their tags are removed once no service needs them.
+   *
+   * @param announced - the name that the client has given in advance, and may push.
+   */
   async loadPushed(
     archive: EngineBody,
     signal: AbortSignal,
     skip = 0,
+    announced = "",
   ): Promise<readonly LoadMessage[]> {
+    const isFiles = skip === 0 && isFilesName(announced);
+    if (isFiles && (await this.#files?.addPushed(announced, archive, signal)))
+      return [{ stream: `Loaded image: ${announced}\n` }];
     await this.#pushed?.forgetGone(() => this.#images.list(signal));
     const before = await this.#images.list(signal);
     const messages = await this.loadAny(archive, signal, skip);
@@ -533,11 +558,13 @@ export class ImageStore {
 
   /** Records that a service needs this image of the cluster. `found` is this node's copy. */
   async markUsed(image: string, found: ImageAnswer): Promise<void> {
+    this.#files?.markUsed(image);
     await this.#pushed?.markUsed(image, found.Id);
   }
 
   /** Loads an image of the cluster. Throws `data_loss` if the archive has another one. */
   async load(image: string, archive: EngineBody, signal: AbortSignal): Promise<void> {
+    if (isFilesImage(image) && (await this.#files?.add(image, archive, signal))) return;
     const [isNew, messages] = await Promise.all([
       this.damaged.layersFromNow(signal),
       this.#images.load(archive, signal),
@@ -554,6 +581,6 @@ export class ImageStore {
     const found = await this.findAny(image, signal);
     if (found !== null) return this.damaged.trust(found, isNew);
     await this.release(nameOnNode(image), signal);
-    throw new SwarmError("data_loss", `a manager sent a different image than ${givenName(image)}`);
+    throw differentImage(image);
   }
 }

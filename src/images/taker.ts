@@ -13,6 +13,7 @@ import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { OnRead } from "../base/on-read.ts";
 import { givenName } from "../model/service/options/cluster-image.ts";
+import { isFilesImage } from "../model/service/options/project-files.ts";
 import { ArchiveFlow } from "./archive-flow.ts";
 import type { ImageArchives } from "./archives.ts";
 import type { Purpose } from "./core/limits.ts";
@@ -226,8 +227,9 @@ export class ImageTaker {
         .split(" ")
         .filter(Boolean);
     const layers = listOf(LAYERS_HEADER);
-    const countKnown = (): Promise<number> =>
-      store.countKnownLayers(layers, listOf(BLOBS_HEADER), signal);
+    // The image of a path needs its layer as a file, whatever the Engine has.
+    const countKnown = async (): Promise<number> =>
+      isFilesImage(image) ? 0 : store.countKnownLayers(layers, listOf(BLOBS_HEADER), signal);
     const skip = await countKnown();
     const archive = new ArchiveFlow();
     try {

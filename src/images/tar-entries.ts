@@ -14,7 +14,7 @@ export interface TarEntry {
 export async function* tarEntries(source: Readable): AsyncGenerator<TarEntry, void> {
   const archive = extract();
   finished(source, error => {
-    const reason = `the Docker Engine stopped sending files: ${errorMessage(error)}`;
+    const reason = `the archive breaks off: ${errorMessage(error)}`;
     if (error) archive.destroy(new SwarmError("unavailable", reason, {}, error));
   });
   source.pipe(archive);

@@ -1,13 +1,19 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
+import type Docker from "dockerode";
 import t from "tap";
 import { pack } from "tar-stream";
+import { packFiles } from "../../cli/compose/files-image.ts";
+import { silentLogger } from "../../src/base/logger.ts";
 import { FEW_FILES } from "../../src/features/project-files/host/file-batch.ts";
 import { manifestPathOf } from "../../src/features/project-files/host/manifest-place.ts";
 import { UnpackedImages } from "../../src/features/project-files/host/unpacked-images.ts";
 import { fillVolume } from "../../src/features/project-files/host/volume-fill.ts";
+import { FileImages } from "../../src/images/file-images.ts";
 import { tarEntries } from "../../src/images/tar-entries.ts";
+import { nameOnNode } from "../../src/model/service/options/cluster-image.ts";
 import { asReadable } from "../../src/system/files/tar-streams.ts";
+import { realClock } from "../../src/system/real.ts";
 import { ROOT_OWNER } from "../../src/worker/core/file-owner.ts";
 import type { LabHost } from "../lab/lab.ts";
 import {
@@ -28,6 +34,7 @@ import { NO_TIMEOUT } from "../support/eventually.ts";
 const skip = labUnavailable() ?? false;
 t.setTimeout(NO_TIMEOUT);
 
+const { signal } = new AbortController();
 const IMAGE = "pushed:1";
 const BYTES = 100_000;
 const FULL = /the disk of this manager is full .* Free space/;
@@ -57,7 +64,6 @@ async function sizeOn(host: LabHost): Promise<number> {
  * involved, because the Engine's syncs would hide a missing one.
  */
 async function deployFiles(dir: string, count: number, text: string): Promise<void> {
-  const { signal } = new AbortController();
   const read = () => {
     const archive = pack();
     for (const name of ["files", "files/sub"]) archive.entry({ name, type: "directory" });
@@ -74,6 +80,13 @@ async function deployFiles(dir: string, count: number, text: string): Promise<vo
   await images.pathOf(text, ROOT_OWNER, signal);
   const files = { ...(await images.filesOf(text, signal)), owner: ROOT_OWNER, labels: {} };
   await fillVolume(join(dir, "_data"), files, null, signal);
+}
+
+/** A store of its own on the host's disk. A real push would be followed by the Engine's syncs. */
+async function fileImagesOf(host: LabHost): Promise<FileImages> {
+  const DockerRootDir = `/proc/${await host.pid()}/root${host.paths.data}`;
+  const docker = { info: async () => ({ DockerRootDir }) } as Docker;
+  return new FileImages({ docker: () => docker }, { clock: realClock, logger: silentLogger });
 }
 
 t.test("disks", { skip }, async t => {
@@ -104,8 +117,12 @@ t.test("disks", { skip }, async t => {
     await deployFiles(root + few, 2, "old");
     await deployFiles(root + many, FEW_FILES + 1, "new");
     await deployFiles(root + few, 3, "new");
+    const source = { name: "shop:swarmd-files", path: import.meta.dirname, shown: "", covered: [] };
+    const { image, archive } = await packFiles(source, source.path, "amd64");
+    await (await fileImagesOf(m1)).add(image, await archive(), signal);
     await m1.poweroff({ losesCache: true });
     await m1.poweron();
+    t.ok(await (await fileImagesOf(m1)).find(nameOnNode(image), signal), "the image of a path");
     for (const [dir, count] of Object.entries({ [many]: FEW_FILES + 1, [few]: 3 })) {
       const linesIn = async (files: string): Promise<number> =>
         Number(await m1.exec(["sh", "-c", `cat ${dir}/${files} | grep -x new | wc -l`]));

@@ -69,7 +69,7 @@ async function loadDurably(exchange: Exchange, archive: EngineBody, skip: number
   // A push is an image sent for services. Its tag is removed again once no service needs it.
   const isPush = skip > 0 || query.get("image") !== null;
   const messages = await (isPush
-    ? images.loadPushed(archive, signal, skip)
+    ? images.loadPushed(archive, signal, skip, query.get("image") ?? "")
     : images.load(archive, signal));
   response.writeHead(200, { "Content-Type": "application/json" });
   response.end(messages.map(message => `${JSON.stringify(message)}\n`).join(""));

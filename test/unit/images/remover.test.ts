@@ -1,10 +1,14 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import t, { type Test } from "tap";
+import { packFiles } from "../../../cli/compose/files-image.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import { nodeImages } from "../../../src/images/node-images.ts";
 import { ImageRemover } from "../../../src/images/remover.ts";
 import { RESERVED_MS } from "../../../src/images/reservations.ts";
 import type { QuestionFields } from "../../../src/model/node/questions.ts";
+import { nameOnNode } from "../../../src/model/service/options/cluster-image.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 
@@ -14,17 +18,17 @@ const sent = (digit: number): string => `app:1.swarmd-${String(digit).repeat(12)
 
 /** Each removal of an image frees one percent. */
 async function rig(t: Test, usedPercent: number) {
-  const fake = new FakeEngine();
+  const [fake, dir] = [new FakeEngine(), t.testdir()];
   await fake.start();
   t.teardown(() => fake.close());
   fake.json("GET /containers/json", []);
   fake.json("GET /images/json", []);
-  fake.json("GET /info", { DockerRootDir: "/var/lib/docker" });
+  fake.json("GET /info", { DockerRootDir: dir });
   const clock = new VirtualClock();
   const engine = new DockerEngine({ socketPath: fake.socketPath }, { clock });
   const removed = new Set<string>();
   const deps = { engine, clock, logger: silentLogger };
-  const images = nodeImages(t.testdir(), {
+  const images = nodeImages(dir, {
     ...deps,
     managers: () => [],
     dial: () => Promise.reject(new Error("there are no managers")),
@@ -56,7 +60,7 @@ async function rig(t: Test, usedPercent: number) {
     );
     return [...removed];
   };
-  return { ...images, fake, clock, add, order };
+  return { ...images, dir, fake, clock, add, order };
 }
 
 t.test("images go in the order of their ranks, and no more than the disk needs", async t => {
@@ -113,3 +117,16 @@ t.test(
     t.strictSame(await order({ unneeded: [image] }), ["new"]);
   },
 );
+
+t.test("the files of an old release go, although the Engine does not have them", async t => {
+  const { dir, store, order } = await rig(t, 99);
+  const path = join(dir, "conf");
+  writeFileSync(path, "text");
+  const source = { name: "shop_files:swarmd-files", path, shown: "./conf", covered: [] };
+  const { image, archive } = await packFiles(source, dir, "amd64");
+  await store.load(image, await archive(), signal);
+  await order({ old: [sent(1)] });
+  t.equal(await store.has(image, signal), true);
+  await order({ old: [nameOnNode(image)] });
+  t.equal(await store.has(image, signal), false);
+});

@@ -9,6 +9,7 @@ import type { DockerEngine } from "../../../engine/docker-engine.ts";
 import { dataFolderOf } from "../../../engine/pool-links.ts";
 import { isVolumeHold } from "../../../engine/volume-hold.ts";
 import { inspectVolume, whyNotPlainFolder } from "../../../engine/volumes.ts";
+import type { FileImages } from "../../../images/file-images.ts";
 import type { ImageTaker } from "../../../images/taker.ts";
 import type { Mount } from "../../../model/api/service-spec.ts";
 import { forkVolumeLabels } from "../../../model/forks/own-volumes.ts";
@@ -47,6 +48,7 @@ import { copyAssets } from "./assets.ts";
 import { createSubpath, grantAccess, rememberData } from "./data-volume.ts";
 import { Directory } from "./directory.ts";
 import { ImageReader } from "./image-reader.ts";
+import { layerReader } from "./layer-reader.ts";
 import { linkMountedFile, mountedFileOf, reserveMountedFile } from "./mounted-file.ts";
 import { copyFiles } from "./replaced-files.ts";
 import { RunCopies } from "./run-copies.ts";
@@ -84,8 +86,11 @@ const VOLUMES_PATH = "/.swarmd";
 
 export interface ProjectFilesDeps {
   readonly engine: DockerEngine;
-  /** Fetches missing images. Absent if no image is ever missing. */
-  readonly images?: { readonly taker: Pick<ImageTaker, "take"> };
+  /** Absent if the Engine always has all images. */
+  readonly images?: {
+    readonly taker: Pick<ImageTaker, "take">;
+    readonly files: Pick<FileImages, "find">;
+  };
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -113,9 +118,8 @@ export class ProjectFiles implements TaskProjectFiles {
   constructor(options: { readonly dir: string }, deps: ProjectFilesDeps) {
     this.#deps = deps;
     this.#reader = new ImageReader(deps.engine, deps);
-    this.#unpacked = new UnpackedImages(options.dir, this.#reader, (...args) =>
-      this.#fetch(...args),
-    );
+    const reader = deps.images ? layerReader(deps.images.files, this.#reader) : this.#reader;
+    this.#unpacked = new UnpackedImages(options.dir, reader, (...args) => this.#fetch(...args));
     this.#copies = new RunCopies(`${options.dir}-runs`);
     const reports = new VolumeReports(deps.engine, deps.clock);
     this.answers = {

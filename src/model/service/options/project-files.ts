@@ -54,7 +54,12 @@ export function filesOf({ Type, Source = "", VolumeOptions }: Mount): string | n
 }
 
 export function isFilesImage(image: string): boolean {
-  return isClusterImage(image) && image.includes(`:${FILES_TAG}@`);
+  return isClusterImage(image) && isFilesName(givenName(image));
+}
+
+/** Whether a name without a digest is that of a path's image. */
+export function isFilesName(name: string): boolean {
+  return name.endsWith(`:${FILES_TAG}`) && !name.includes("@");
 }
 
 /**
