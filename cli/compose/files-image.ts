@@ -1,9 +1,8 @@
-import { createHash } from "node:crypto";
+import { createHash, hash } from "node:crypto";
 import { closeSync, constants, openSync, readFileSync, readlinkSync } from "node:fs";
 import { join, posix } from "node:path";
 import { Readable } from "node:stream";
 import { type Header, pack } from "tar-stream";
-import { digestOf } from "../../src/images/archive-index.ts";
 import { filesConfig, filesDigest } from "../../src/images/content.ts";
 import type { FileEntry } from "../../src/model/node/file-entry.ts";
 import {
@@ -15,7 +14,6 @@ import {
 } from "../../src/model/project-files/file-traits.ts";
 import { type FileTree, SINGLE_FILE } from "../../src/model/project-files/fill-plan.ts";
 import { FILES_PATH } from "../../src/model/service/options/project-files.ts";
-import { asReadable } from "../../src/system/files/tar-streams.ts";
 import { CliError } from "../errors.ts";
 import { gzipped } from "../layers/compress.ts";
 import type { FileSource } from "./core/sources.ts";
@@ -95,30 +93,29 @@ async function imageOf(
 ): Promise<FilesImage> {
   const all = withMountPoints(entries, source.covered);
   const files = all.map(entry => tarFileOf(root, entry));
-  const layer = Buffer.concat(await tar(files));
-  const layerDigest = digestOf(layer);
+  const parts = await tar(files);
+  const layerHash = parts.reduce((sum, part) => sum.update(part), createHash("sha256"));
+  const layerDigest = `sha256:${layerHash.digest("hex")}`;
   const config = filesConfig(architecture, layerDigest);
   const manifest = [{ Config: "config.json", RepoTags: [source.name], Layers: ["layer.tar"] }];
-  const archive = async (isCompressed = false): Promise<Readable> =>
-    Readable.from(
+  const archive = async (isCompressed = false): Promise<Readable> => {
+    const layer = Buffer.concat(parts);
+    return Readable.from(
       await tar([
         [{ name: "layer.tar" }, isCompressed ? await gzipped(layer) : layer],
         [{ name: "config.json" }, Buffer.from(JSON.stringify(config))],
         [{ name: "manifest.json" }, Buffer.from(JSON.stringify(manifest))],
       ]),
     );
+  };
   const bytes = entries.reduce((sum, entry) => sum + entry.bytes, 0);
   const tree = (): FileTree =>
     new Map(
       all.flatMap(({ path, ...entry }, i): [string, FileEntry][] => {
         const [header, content = ""] = files[i] ?? [];
         const isDirectory = entry.kind === "directory";
-        const hash = isDirectory
-          ? ""
-          : createHash("sha256")
-              .update(header?.linkname ?? content)
-              .digest("hex");
-        return path === "" && isDirectory ? [] : [[path || SINGLE_FILE, { ...entry, hash }]];
+        const sum = isDirectory ? "" : hash("sha256", header?.linkname ?? content);
+        return path === "" && isDirectory ? [] : [[path || SINGLE_FILE, { ...entry, hash: sum }]];
       }),
     );
   const image = `${source.name}@${filesDigest(architecture, layerDigest)}`;
@@ -163,10 +160,18 @@ function tarFileOf(root: string, { path, kind, mode, bytes }: PathEntry): TarFil
   }
 }
 
-function tar(files: readonly TarFile[]): Promise<Buffer[]> {
-  const archive = pack();
+async function tar(files: readonly TarFile[]): Promise<Buffer[]> {
+  const parts: Buffer[] = [];
+  const archive = pack().on("data", part => parts.push(part as Buffer));
+  const ended = new Promise<void>((resolve, reject) =>
+    archive.on("end", resolve).on("error", reject),
+  );
+  // Each entry is a stream. Thousands that wait for their turn would triple the time.
   for (const [header, content] of files)
-    archive.entry({ ...header, mtime: EPOCH, uid: 0, gid: 0 }, content);
+    await new Promise(done =>
+      archive.entry({ ...header, mtime: EPOCH, uid: 0, gid: 0 }, content, done),
+    );
   archive.finalize();
-  return asReadable(archive).toArray();
+  await ended;
+  return parts;
 }

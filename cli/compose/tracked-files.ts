@@ -109,7 +109,7 @@ export function trackedIn(directory: string): ReadonlyMap<string, boolean> {
   const tracked = new Map<string, boolean>();
   for (const { path, mode } of indexOf(directory)) {
     tracked.set(path, mode === "100755");
-    for (let dir = posix.dirname(path); dir !== "."; dir = posix.dirname(dir))
+    for (let dir = posix.dirname(path); dir !== "." && !tracked.has(dir); dir = posix.dirname(dir))
       tracked.set(dir, true);
   }
   return tracked;
