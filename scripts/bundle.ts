@@ -88,6 +88,8 @@ export const PROGRAM: BuildOptions = {
   target: "node26",
   format: "esm",
   external: ["classic-level", "koffi"],
+  // yaml's build for Node.js is CommonJS, which cannot be trimmed, and reads the environment for each token.
+  alias: { yaml: "./node_modules/yaml/browser/index.js" },
   plugins: [withoutUnused, requiredModules, oneFileForAll],
   minifySyntax: true,
   minifyWhitespace: true,

@@ -24,7 +24,12 @@ export function addContainerCommands(group: Command, context: CliContext): void 
     .description("Run a command in a container of a service")
     .option("--index <n>", "the replica, if there are several")
     .action(async (service: string, command: string[], flags: ProjectExecFlags) =>
-      (await load()).exec(context, project(), { service, command }, flags),
+      (await import("../compose/containers.ts")).exec(
+        context,
+        project(),
+        { service, command },
+        flags,
+      ),
     );
   inContainer(
     accepted(
@@ -63,6 +68,6 @@ export function addContainerCommands(group: Command, context: CliContext): void 
     .option("-L, --follow-link", "follow a symbolic link in FROM")
     .option("--index <n>", "only this replica")
     .action(async (from: string, to: string, flags: ProjectCopyFlags) =>
-      (await load()).cp(context, project(), { from, to }, flags),
+      (await import("../compose/containers.ts")).cp(context, project(), { from, to }, flags),
     );
 }

@@ -47,6 +47,9 @@ export function withGrace<F extends StopFlags>(flags: F & { readonly t?: number 
     : { ...flags, grace: flags.t };
 }
 
-/** Other commands need not wait until the reader of compose files is loaded. */
+/**
+ * Other commands need not wait until the reader of compose files is loaded. The short commands, such as
+ * `ps`, load only their own modules instead.
+ */
 export const load = (): Promise<typeof import("../compose/commands.ts")> =>
   import("../compose/commands.ts");

@@ -22,7 +22,7 @@ export function addListCommands(group: Command, context: CliContext): void {
       new Option("--status <status>", "only list such services").choices(["running", "exited"]),
     )
     .action(async (services: string[], flags: PsFlags) =>
-      (await load()).ps(context, project(), services, flags),
+      (await import("../compose/services.ts")).ps(context, project(), services, flags),
     );
   addFormatFlags(group.command("ls").description("List the projects of the cluster"))
     .option("-a, --all", "also list stopped projects")
@@ -56,19 +56,21 @@ export function addListCommands(group: Command, context: CliContext): void {
     .option("-t, --timestamps", "show timestamps")
     .option("--until <time>", "show logs before timestamp or relative (e.g. 42m)")
     .action(async (services: string[], flags: ProjectLogFlags) =>
-      (await load()).logs(context, project(), services, flags),
+      (await import("../compose/logs.ts")).logs(context, project(), services, flags),
     );
   group
     .command("top")
     .description("List the processes in the containers of the project")
     .argument("[service...]")
-    .action(async (services: string[]) => (await load()).top(context, project(), services));
+    .action(async (services: string[]) =>
+      (await import("../compose/containers.ts")).top(context, project(), services),
+    );
   accepted(group.command("stats"), "--no-trunc")
     .description("Show CPU, memory and traffic of the project's containers")
     .argument("[service...]")
     .option("--no-stream", "print once")
     .option("--format <template>", "'table', 'json' or a Go template")
     .action(async (services: string[], flags: StatsFlags) =>
-      (await load()).stats(context, project(), services, flags),
+      (await import("../compose/containers.ts")).stats(context, project(), services, flags),
     );
 }

@@ -8,8 +8,6 @@ import {
 } from "../../src/model/answers/slot-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { backUp, lastText, listBackups } from "../bucket/backups.ts";
-import { isHost, LostHost } from "../bucket/lost-host.ts";
-import { restoreVolume } from "../bucket/restore.ts";
 import { changeEach } from "../changes.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
@@ -242,11 +240,12 @@ export function addVolumeCommands(program: Command, context: CliContext): void {
     .option("-y, --yes", "do not ask; make sure first that a host that is down is off")
     .option("-d, --detach", "do not wait for the end")
     .addOption(timeoutFlag())
-    .action(async (name: string, node: string, flags) =>
-      (await isHost(context, name))
-        ? new LostHost(context, name, node, flags).restore()
-        : restoreVolume(context, name, node, flags),
-    );
+    .action(async (name: string, node: string, flags) => {
+      // Loaded only here, because they bring the reader of compose files along.
+      const { isHost, LostHost } = await import("../bucket/lost-host.ts");
+      if (await isHost(context, name)) return new LostHost(context, name, node, flags).restore();
+      await (await import("../bucket/restore.ts")).restoreVolume(context, name, node, flags);
+    });
   volume
     .command("export")
     .description("Write a volume or one of its backups to standard output, as a tar archive")

@@ -1,4 +1,3 @@
-import { showsStop } from "../../src/model/service/stopped-spec.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { changeEach } from "../changes.ts";
 import { type CopyFlags, copyIn, copyOut, type Place, parsePlace } from "../container/archive.ts";
@@ -10,16 +9,10 @@ import { formatTable } from "../format/table.ts";
 import { visibleCell } from "../format/visible.ts";
 import { variable } from "../variables.ts";
 import type { Project } from "./core/project.ts";
-import {
-  downLines,
-  isReachable,
-  type PlacedTask,
-  placedTasks,
-  tasksWithWarnings,
-} from "./hosts.ts";
+import { isReachable, type PlacedTask, tasksWithWarnings } from "./hosts.ts";
 import type { ProjectFlags } from "./open.ts";
-import { byReplica, replicasOf } from "./replicas.ts";
-import { type Deployed, openDeployed, openListed } from "./selection.ts";
+import { containersOf, type IndexFlags, newestOfEachReplica } from "./replicas.ts";
+import { openDeployed, openListed } from "./selection.ts";
 import { warnOfUnsentFiles } from "./unsent-files.ts";
 import { tellWrittenPaths, withContainerPath } from "./written-paths.ts";
 
@@ -47,58 +40,6 @@ export function withValues(words: readonly string[], project: Project | null): s
     const value = project?.variable(word);
     return value === undefined ? variable(word) : `${word}=${value}`;
   });
-}
-
-interface IndexFlags {
-  readonly index?: string;
-}
-
-/** During a start-first update, a replica has two containers. */
-function newestOfEachReplica(tasks: readonly PlacedTask[]): PlacedTask[] {
-  return byReplica(tasks).map(own =>
-    own.reduce((a, b) => (Date.parse(b.CreatedAt) > Date.parse(a.CreatedAt) ? b : a)),
-  );
-}
-
-/**
- * The containers of a service: first those of its newest version, and among them those that are ready. New
- * code may need a migration before it can become ready. With `orStopped`, stopped containers count
- * if none runs. Throws if the service has no container.
- */
-export async function containersOf(
-  context: CliContext,
-  { stack, chosen, outdatedTasks }: Deployed,
-  service: string,
-  { index, orStopped = false }: IndexFlags & { readonly orStopped?: boolean },
-): Promise<readonly [PlacedTask, ...PlacedTask[]]> {
-  if (index !== undefined && chosen.some(({ Mode }) => Mode?.Global !== undefined)) {
-    const text = `${service} is a global service, and its containers have no numbers`;
-    throw new CliError(`${text}: leave out --index`, EXIT_USAGE);
-  }
-  const names = chosen.map(({ Name }) => Name);
-  const tasks = (await placedTasks(context, stack, names)).filter(
-    ({ Slot }) => index === undefined || String(Slot) === index,
-  );
-  const down = downLines(stack, tasks);
-  const isOutdated = ({ ID }: PlacedTask): boolean => outdatedTasks.includes(ID);
-  const [first, ...others] = newestOfEachReplica(tasks.filter(isReachable)).sort(
-    (a, b) =>
-      Number(isOutdated(a)) - Number(isOutdated(b)) || a.Status.State.localeCompare(b.Status.State),
-  );
-  if (first === undefined) {
-    const [stopped] = orStopped && down.length === 0 ? replicasOf(stack, tasks) : [];
-    if (stopped !== undefined) return [stopped.task];
-    const what = index === undefined ? "service" : `replica ${index} of service`;
-    const next = chosen.some(showsStop) ? `start ${service}` : "ps";
-    const text = `${what} ${service} is not running: swarmd compose ${next}`;
-    throw new CliError([text, ...down].join("\n"));
-  }
-  for (const line of down) context.warn(`warning: ${line}`);
-  if (isOutdated(first))
-    context.warn(
-      `warning: this container still runs an earlier version of ${service}: swarmd compose ps`,
-    );
-  return [first, ...others];
 }
 
 export interface ProjectExecFlags extends ExecFlags, TerminalFlags, IndexFlags {}

@@ -4,8 +4,8 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { ofStack } from "../stack/removal.ts";
 import type { ApiService, ApiTask } from "../types.ts";
-import { containersOf } from "./containers.ts";
 import type { ProjectFlags } from "./open.ts";
+import { containersOf } from "./replicas.ts";
 import { openDeployed } from "./selection.ts";
 
 /** A published port, with the fields of docker compose. */

@@ -43,7 +43,8 @@ import { type ConsentFlags, compareFiles, consentTo, refuseHarms } from "./harms
 import { readProjectAhead, tasksWithWarnings } from "./hosts.ts";
 import { recreate, untilStopped } from "./lifecycle.ts";
 import { copyDirectories, stopWriters } from "./move-in.ts";
-import { openProject, type ProjectFlags, sharesWithOriginal, statusOf } from "./open.ts";
+import { openProject, type ProjectFlags, statusOf } from "./open.ts";
+import { sharesWithOriginal } from "./original.ts";
 import { type PreparedProject, type PrepareFlags, prepare, withAuth } from "./prepare.ts";
 import { needsRehearsal, type RehearseFlags, rehearse } from "./rehearse.ts";
 import { readPaths } from "./remember.ts";
