@@ -64,7 +64,8 @@ export class AuditLog implements AuditStore {
       const requests = values
         .map(value => decodeRequest(value))
         .filter(request => request !== null)
-        .filter(request => request.time >= since && matchesFilter(request, filter));
+        .filter(request => request.time >= since && matchesFilter(request, filter))
+        .toArray();
       page = joinPages([page, { requests, until: null }]);
     }
     return page;

@@ -171,7 +171,7 @@ export class LineFiles {
     until: () => string | null,
     signal: AbortSignal,
     prefix = "",
-  ): AsyncGenerator<readonly unknown[]> {
+  ): AsyncGenerator<IteratorObject<unknown>> {
     await withSignal(this.flushed(), signal);
     for (const { name, path, mtimeMs } of await this.#files()) {
       if (mtimeMs + FILE_TIME_LAG_MS < sinceMs) continue;
@@ -181,7 +181,9 @@ export class LineFiles {
         text => text.split("\n"),
         emptyIfMissing,
       );
+      // Each line is parsed when it is needed. The values of a whole file would outlive garbage collections.
       yield lines
+        .values()
         .filter(line => line !== "" && line.startsWith(prefix))
         .map(jsonOf)
         .filter(value => value !== undefined);

@@ -219,7 +219,7 @@ export class NodeHistory {
     // Reads to the end of the files, because an incident of the period may have been written after it.
     const noEnd = (): null => null;
     for await (const lines of this.#incidents.read(sinceMs - 2 * REWRITE_MAX_MS, noEnd, signal))
-      records.push(...latestRecords(lines.flatMap(line => decodeIncident(line) ?? [])));
+      records.push(...latestRecords(lines.map(decodeIncident).filter(record => record !== null)));
     return latestRecords(records).filter(
       incident => incident.atMs <= untilMs && reachMs(incident) >= sinceMs,
     );
