@@ -1,4 +1,4 @@
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import {
   type OwnInput,
   type OwnResult,
@@ -43,7 +43,8 @@ export function useRenewed<T>(
   const [state, setState] = useState<Answer<T> & { readonly subject: string }>();
   const { current: requests } = useRef({ read, sent: 0, answered: 0 });
   requests.read = read;
-  useEffect(() => {
+  // With `useEffect`, the request would wait until the browser has painted the page.
+  useLayoutEffect(() => {
     let timer = 0;
     let isRepeated = true;
     const askAfter = (ms: number): void => {
