@@ -2,6 +2,7 @@ import { LineSplitter } from "../src/base/lines.ts";
 import { type FeedLine, Picture } from "../src/state/feed/core/picture.ts";
 import { openStream, SILENCE_MS, SILENT_TEXT, whyRefused } from "./access.ts";
 import { TaskLives } from "./core/life.ts";
+import { Throttle } from "./throttle.ts";
 
 /** Shortest time between two renders of the page. */
 const DRAW_EVERY_MS = 200;
@@ -21,8 +22,7 @@ export class ClusterFeed {
   #next = this.picture;
   #listener: () => void = () => undefined;
   #clockAheadMs = 0;
-  #drawing = 0;
-  #drawnAtMs = -DRAW_EVERY_MS;
+  readonly #drawing = new Throttle(DRAW_EVERY_MS, () => this.#listener());
   #silence = 0;
   #isExplaining = false;
 
@@ -72,7 +72,7 @@ export class ClusterFeed {
 
   #fail(trouble: string): void {
     this.trouble = trouble;
-    this.#draw();
+    this.#drawing.ask();
   }
 
   /** The time by the manager's clock, which may differ from the browser's. */
@@ -89,16 +89,6 @@ export class ClusterFeed {
     this.picture = this.#next;
     this.changes += 1;
     this.trouble = "";
-    this.#draw();
-  }
-
-  #draw(): void {
-    if (this.#drawing !== 0) return;
-    const waitMs = Math.max(0, this.#drawnAtMs + DRAW_EVERY_MS - performance.now());
-    this.#drawing = window.setTimeout(() => {
-      this.#drawing = 0;
-      this.#drawnAtMs = performance.now();
-      this.#listener();
-    }, waitMs);
+    this.#drawing.ask();
   }
 }

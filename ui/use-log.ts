@@ -1,15 +1,16 @@
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { LineSplitter } from "../src/base/lines.ts";
 import { NS_PER_MS } from "../src/base/units.ts";
 import type { KeptLine } from "../src/model/node/kept-logs.ts";
+import { matcher, plainText } from "../src/model/text/search.ts";
 import { callOwn } from "./access.ts";
-import { matches } from "./core/filter.ts";
-import { type LogLine, LogReader, mergeLines, plainText } from "./core/log-lines.ts";
+import { type LogLine, LogReader, mergeLines } from "./core/log-lines.ts";
 import { follow } from "./follow.ts";
+import { Throttle } from "./throttle.ts";
 
 /** Older lines are dropped, so that a log of any size fits into the browser's memory. */
 export const MAX_LINES = 5_000;
-const DRAW_EVERY_MS = 150;
+const DRAW_EVERY_MS = 250;
 const OPTIONS = "stdout=1&stderr=1&timestamps=1&details=1";
 
 export interface Log {
@@ -28,19 +29,21 @@ const EMPTY: Log = { lines: [], linesRead: 0, isComplete: false, trouble: "" };
 /** Reads the log at this path of the API, with its query. An empty path reads nothing. */
 export function useLog(path: string, isTerminal: boolean, search = ""): Log {
   const [shown, setShown] = useState(EMPTY);
-  useEffect(() => {
+  useLayoutEffect(() => {
     setShown(EMPTY);
     if (path === "") return;
     let log = EMPTY;
     let newLines: LogLine[] = [];
     let reader = new LogReader(isTerminal);
+    const isFound = matcher(search);
     const draw = (): void => {
       if (newLines.length > 0) log = { ...log, lines: mergeLines(log.lines, newLines, MAX_LINES) };
       newLines = [];
       setShown(log);
     };
+    const drawing = new Throttle(DRAW_EVERY_MS, draw);
     // Lines without a task are the daemon's own, and say that a part of the log is missing.
-    const isKept = ({ taskId, text }: LogLine): boolean => taskId === "" || matches(search, text);
+    const isKept = ({ taskId, text }: LogLine): boolean => taskId === "" || isFound(text);
     // Each connection begins with lines that may be there already.
     const begin = () => {
       const { count } = reader;
@@ -50,16 +53,20 @@ export function useLog(path: string, isTerminal: boolean, search = ""): Log {
         log = { ...log, linesRead: reader.count - count, trouble: "" };
         // The timers of a hidden page hardly run.
         if (newLines.length >= MAX_LINES) draw();
+        else drawing.ask();
       };
     };
     const onEnd = (reason: string, isOver: boolean): void => {
       const isComplete = isOver && reason === "";
       log = { ...log, isComplete, trouble: isComplete ? "" : reason || "The connection was lost." };
+      draw();
     };
-    const timer = setInterval(draw, DRAW_EVERY_MS);
-    const stop = follow(`${path}&${OPTIONS}`, { canEnd: true }, { begin, onEnd });
+    const shorter = new URLSearchParams({ "swarmd-brief": "1", "swarmd-search": search });
+    // Both parameters need frames, which the log of a terminal lacks.
+    const query = isTerminal ? OPTIONS : `${OPTIONS}&${shorter}`;
+    const stop = follow(`${path}&${query}`, { canEnd: true }, { begin, onEnd });
     return () => {
-      clearInterval(timer);
+      drawing.cancel();
       stop();
     };
   }, [path, isTerminal, search]);
@@ -73,6 +80,7 @@ export function useKeptLog(service: string, search: string): Log {
     const isNeeded = service !== "" && search !== "";
     setShown({ ...EMPTY, isComplete: !isNeeded });
     if (!isNeeded) return;
+    const isFound = matcher(search);
     let isWanted = true;
     let log = EMPTY;
     const show = (fields: Partial<Log>): void => {
@@ -82,7 +90,7 @@ export function useKeptLog(service: string, search: string): Log {
     const read = async (): Promise<void> => {
       for await (const page of keptPages(service)) {
         if (!isWanted) return;
-        const found = page.filter(({ text }) => matches(search, text));
+        const found = page.filter(({ text }) => isFound(text));
         const linesRead = log.linesRead + page.length;
         show({ lines: mergeLines(log.lines, found, MAX_LINES), linesRead });
       }

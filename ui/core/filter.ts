@@ -1,6 +1,6 @@
+import { matcher } from "../../src/model/text/search.ts";
+
 /** Whether one of the texts contains each word of the filter. */
 export function matches(filter: string, ...texts: readonly string[]): boolean {
-  const words = filter.toLowerCase().split(/\s+/);
-  const all = texts.join("\n").toLowerCase();
-  return words.every(word => all.includes(word));
+  return matcher(filter)(texts.join("\n"));
 }

@@ -1,4 +1,5 @@
 import { LineSplitter } from "../../src/base/lines.ts";
+import { plainText } from "../../src/model/text/search.ts";
 import { FrameDecoder } from "../../src/model/text/stream-frames.ts";
 
 export interface LogLine {
@@ -11,10 +12,8 @@ export interface LogLine {
   readonly text: string;
 }
 
-const DETAILS = /^(\S+) (\S*) ?(.*)$/s;
+const PREFIXES = /^(\S+) (\S*) ?/;
 const TASK_ID = /(?:^|,)com\.docker\.swarm\.task\.id=([^,]+)/;
-/** Control sequences of terminals, such as colours. */
-const ESCAPES = /\p{Cc}\[[0-9;?]*[ -/]*[@-~]/gu;
 
 /** Without the Z, texts are in the order of their times: "10.5" comes before "10.51". */
 const orderOf = ({ time }: LogLine): string => time.replace(/Z$/, "");
@@ -41,11 +40,6 @@ export function mergeLines(
   return keyed.slice(-max).map(({ line }) => line);
 }
 
-/** The text of a line, without colours. */
-export function plainText(text: string): string {
-  return text.trimEnd().replace(ESCAPES, "");
-}
-
 /** Decodes the log of a service or a task that was requested with `timestamps` and `details`. */
 export class LogReader {
   readonly #frames = new FrameDecoder();
@@ -54,6 +48,7 @@ export class LogReader {
   /** The task has a terminal, so the stream has no frames. */
   readonly #isTerminal: boolean;
   #time = "";
+  #taskId = "";
   #count: number;
 
   /** `count` is the number of lines that other readers have read. */
@@ -68,22 +63,27 @@ export class LogReader {
 
   push(chunk: Uint8Array): LogLine[] {
     if (this.#isTerminal) return this.#lines.push(chunk).map(line => this.#line(line, false));
-    return [...this.#frames.push(chunk)].map(({ stderr, data }) =>
-      this.#line(this.#decoder.decode(data), stderr),
-    );
+    const lines: LogLine[] = [];
+    for (const { stderr, data } of this.#frames.push(chunk)) {
+      // With `swarmd-search`, an empty frame stands for a line that does not match.
+      if (data.length === 0) this.#count += 1;
+      else lines.push(this.#line(this.#decoder.decode(data), stderr));
+    }
+    return lines;
   }
 
   #line(line: string, isError: boolean): LogLine {
     this.#count += 1;
-    const [, time = "", details = "", text = ""] = DETAILS.exec(line.trimEnd()) ?? [];
-    const taskId = TASK_ID.exec(details)?.[1] ?? "";
+    const [prefixes = "", time = "", details] = PREFIXES.exec(line) ?? [];
+    // With `swarmd-brief`, empty details are those of the line before.
+    const taskId = details === "" ? this.#taskId : (TASK_ID.exec(details ?? "")?.[1] ?? "");
     // A line without a time stays behind the one before it.
-    if (taskId !== "") this.#time = time;
+    if (taskId !== "") [this.#time, this.#taskId] = [time, taskId];
     return {
       number: this.#count,
       isError,
       taskId,
-      text: plainText(taskId === "" ? line : text),
+      text: plainText(taskId === "" ? line : line.slice(prefixes.length)),
       time: this.#time,
     };
   }

@@ -58,7 +58,7 @@ function OpenLog({ path, service = "", range, isTerminal, nameOf, silentHosts = 
   const isFollowing = useRef(true);
   useLayoutEffect(() => {
     if (isFollowing.current) pane.current?.scrollTo(0, pane.current.scrollHeight);
-  });
+  }, [shown]);
   return (
     <>
       <p class="tools">

@@ -7,6 +7,7 @@ import { atLeast } from "../../model/api/version.ts";
 import type { LogRequest } from "../../model/node/assignment.ts";
 import { byOrigin, type LogBatch, type LogMessage, type LogOrigin } from "../../model/node/logs.ts";
 import { readService } from "../../model/service/read-service.ts";
+import { matcher, plainText } from "../../model/text/search.ts";
 import { resized } from "../../rpc/log-lines.ts";
 import { logTimeWriter } from "../dto/log-time.ts";
 import { toHttpError } from "../errors.ts";
@@ -151,8 +152,11 @@ function lineWriter(
   };
   const headerBytes = tty ? 0 : FRAME_HEADER_BYTES;
   const timeBytes = timeOf === null ? 0 : `${timeOf(0n)} `.length;
+  // The web UI tells how many lines it has searched, so a line that does not match leaves an empty frame.
+  const isFound = lineTest(tty ? "" : (query.get("swarmd-search") ?? ""));
   return lines => {
     const parts = lines.map(line => {
+      if (!isFound(line)) return { line, details: null, size: 0 };
       const details = sentDetailsOf(line);
       return { line, details, size: timeBytes + details.length + line.data.length };
     });
@@ -161,6 +165,7 @@ function lineWriter(
     for (const { line, details, size } of parts) {
       if (!tty) writeHeader(text, at, STREAM_ID[line.stream], size);
       at += headerBytes;
+      if (details === null) continue;
       if (timeOf !== null) text.write(`${timeOf(line.timestampNs)} `, at, "latin1");
       text.set(details, at + timeBytes);
       text.set(line.data, at + timeBytes + details.length);
@@ -168,6 +173,12 @@ function lineWriter(
     }
     return text;
   };
+}
+
+function lineTest(search: string): (line: LogMessage) => boolean {
+  if (search === "") return () => true;
+  const [matches, decoder] = [matcher(search), new TextDecoder()];
+  return ({ data }) => matches(plainText(decoder.decode(data)));
 }
 
 function frame(streamId: number, data: Buffer): Buffer {

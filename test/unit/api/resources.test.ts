@@ -383,6 +383,13 @@ t.test("logs have Docker's frames", async t => {
   );
   t.match(brief[0]?.[1], /task\.id=t1,z=1 out\n$/);
   t.strictSame(brief[1], [2, " err\n"], "the same details are not repeated");
+  const found = frames(
+    (await ask("GET", "/services/web/logs?stdout=1&details=1&swarmd-brief=1&swarmd-search=R+e"))
+      .text,
+  );
+  t.strictSame(found[0], [1, ""], "a line without the words leaves an empty frame");
+  t.match(found[1]?.[1], /task\.id=t1,z=1 err\n$/, "the first result has its details");
+  t.equal(found[2]?.[0], 3, "a search does not hide that a part of the log is missing");
   const until = async (time: string): Promise<number> =>
     frames((await ask("GET", `/services/web/logs?stdout=1&swarmd-until=${time}`)).text).length;
   t.strictSame([await until("1699999999.999"), await until("1700000000")], [1, 3]);

@@ -434,6 +434,26 @@ t.test("log lines are read from any chunks, without colours", async t => {
   }
 });
 
+t.test(
+  "a line without details belongs to the task before, and an empty frame only counts",
+  async t => {
+    const frame = (text: string): Buffer =>
+      Buffer.from([1, 0, 0, 0, 0, 0, 0, text.length, ...Buffer.from(text)]);
+    const texts = [
+      "1Z com.docker.swarm.task.id=a one\n",
+      "",
+      "2Z  two\n",
+      "3Z com.docker.swarm.task.id=b \n",
+    ];
+    const reader = new LogReader(false);
+    const lines = reader.push(Buffer.concat([...texts, "Error grabbing logs: gone\n"].map(frame)));
+    t.strictSame(
+      lines.map(({ number, taskId, text }) => `${number} ${taskId} ${text}`),
+      ["1 a one", "3 a two", "4 b ", "5  Error grabbing logs: gone"],
+    );
+  },
+);
+
 t.test("a task's life begins with the first known state", async t => {
   const lives = new TaskLives();
   const at = (state: "preparing" | "running" | "failed", timestampMs: number, exitCode = 0) =>
