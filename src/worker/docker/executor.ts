@@ -454,10 +454,10 @@ export class DockerExecutor implements Executor {
     const networks = readService(work.assigned.spec).keepsContainer
       ? await withFirstNetworkByName(this.#engine.docker(signal), prepared)
       : prepared;
-    const asked = await this.#logLimits.apply(
-      containerConfig(await this.#withImageCopy(work, signal), mounts, networks),
-      logLimitBytes,
-    );
+    const config = containerConfig(await this.#withImageCopy(work, signal), mounts, networks);
+    // An adopted container has its limit, and the first look at the Engine's own creates a container.
+    const asked =
+      containerId === null ? await this.#logLimits.apply(config, logLimitBytes) : config;
     await createBindSources(this.#engine, asked, signal);
     const service = readService(work.assigned.spec);
     if (service.forkOf !== null) await refuseSockets(service.mounts);
