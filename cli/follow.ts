@@ -7,7 +7,7 @@ import type { CliContext } from "./context.ts";
 import { CliError, EXIT_USAGE, faultText, isBrokenOff } from "./errors.ts";
 import { Progress } from "./format/progress.ts";
 
-const POLL_MS = 200;
+export const POLL_MS = 200;
 /** Waits go on for minutes, and during an upgrade each manager restarts once. */
 const PATIENCE_MS = 30_000;
 /** How long a poll may still take when the wait is over. */

@@ -12,7 +12,7 @@ import { isTerminal } from "../../src/model/state/task-state.ts";
 import { composeCommand } from "../../src/model/text/compose-commands.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
-import { follow, Pending, type Wait, type WaitFlags } from "../follow.ts";
+import { follow, Pending, POLL_MS, type Wait, type WaitFlags } from "../follow.ts";
 import type { Reports } from "../outcome/core/operation.ts";
 import { reportsBefore } from "../outcome/reports.ts";
 import { awaitOutcome } from "../outcome/wait.ts";
@@ -39,6 +39,9 @@ import { unsentEdits, warnOfUnsentFiles } from "./unsent-files.ts";
  * The commands that stop and start the services of a project. The daemon has their rules. They choose the
  * services by the files of the checkout, and wait for the result.
  */
+
+/** A container starts again within a second, and the report of a few services costs the leader little. */
+const POLL_MS_PER_SERVICE = 50;
 
 const namesOf = (specs: readonly NamedSpec[]): readonly string[] => specs.map(({ Name }) => Name);
 
@@ -80,7 +83,8 @@ async function awaitStart(
   const all = started.before.services.map(({ name }) => name);
   await patiently(context, () => tasksWithWarnings(context, started.stack, all));
   const afterwards = `${wait.afterwards}\nThe cluster continues without this command: swarmd compose ps`;
-  await awaitOutcome(context, { kind: "start", ...started }, { ...wait, afterwards });
+  const everyMs = Math.min(POLL_MS, POLL_MS_PER_SERVICE * started.services.length);
+  await awaitOutcome(context, { kind: "start", ...started }, { ...wait, afterwards, everyMs });
 }
 
 /** `swarmd compose stop`. */
