@@ -384,7 +384,8 @@ export class Overlay implements DataPath {
    * looks again only after 1, 3, 7 and 15 s, and serves nobody meanwhile.
    */
   async #examineHost(): Promise<void> {
-    const { probe, logger } = this.#deps;
+    const { probe, standIn, logger } = this.#deps;
+    await standIn?.keep();
     const socketProblem = await this.#listen();
     const facts = await probe.facts();
     for (const warning of facts.warnings) logger.warn("overlay networks are limited", { warning });

@@ -10,6 +10,7 @@ import { GUARD_TABLE } from "../../src/overlay/core/tunnel-guard.ts";
 import type { Underlay } from "../../src/overlay/kernel/host-facts.ts";
 import { LocalState } from "../../src/overlay/local-state.ts";
 import { Overlay } from "../../src/overlay/overlay.ts";
+import type { StandInLink } from "../../src/overlay/stand-in/link.ts";
 import { ask } from "./fake-engine.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
@@ -52,6 +53,7 @@ export interface OverlayNodeOptions {
   readonly duringStart?: (call: OverlayNode["call"]) => Promise<void>;
   /** Why the host can have no overlay networks. */
   readonly problem?: string;
+  readonly standIn?: StandInLink;
 }
 
 export interface OverlayNode {
@@ -70,7 +72,7 @@ export async function overlayNode(
   options: OverlayNodeOptions,
 ): Promise<OverlayNode> {
   const { commands, wireguard, saved, onEngine = [], records, addr, underlay } = options;
-  const { duringStart, problem = null } = options;
+  const { duringStart, problem = null, standIn } = options;
   // Not tap's folder: a socket's path has 107 bytes at most, and what is longer is cut.
   const dir = mkdtempSync(join(tmpdir(), "swarmd-overlay-"));
   t.teardown(() => rmSync(dir, { recursive: true }));
@@ -99,6 +101,7 @@ export async function overlayNode(
         records: async () => records ?? [],
       },
       commands,
+      ...(standIn && { standIn }),
       subscribe: async () => ({ next: () => null, close: () => undefined }),
       underlayOf: async () => underlay?.() ?? { mtu: 1_500, hasAddr: true },
       probe: { facts: () => Promise.resolve(duringStart?.(call)).then(() => facts) },

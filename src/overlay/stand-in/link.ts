@@ -60,7 +60,7 @@ export class StandInLink {
    */
   async takeOver<T>(open: () => Promise<T>): Promise<T> {
     this.#startNext ??= this.#prepareNext();
-    this.#connected ??= this.#connect().catch(this.#warn);
+    this.#connected ??= this.keep();
     await this.#connected;
     try {
       return await open();
@@ -73,8 +73,13 @@ export class StandInLink {
     }
   }
 
-  async #connect(): Promise<void> {
-    this.#connection = await connectIfServed(this.#options.socketPath);
+  /** Keeps a running stand-in alive, which would otherwise end as soon as the plugin's socket is open. */
+  async keep(): Promise<void> {
+    try {
+      this.#connection ??= await connectIfServed(this.#options.socketPath);
+    } catch (error) {
+      this.#warn(error);
+    }
     if (this.#isReleased) this.#connection?.destroy();
   }
 

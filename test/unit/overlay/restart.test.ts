@@ -1,11 +1,17 @@
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { once } from "node:events";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import t from "tap";
+import { silentLogger } from "../../../src/base/logger.ts";
 import type { OverlayChange } from "../../../src/model/state/overlay.ts";
 import { hostMac, UPLINK } from "../../../src/overlay/core/names.ts";
 import { OverlayTable } from "../../../src/overlay/core/table.ts";
 import { sandboxExists } from "../../../src/overlay/kernel/namespace-repairs.ts";
+import { StandInLink } from "../../../src/overlay/stand-in/link.ts";
 import { AUDIT_INTERVAL_MS } from "../../../src/overlay/upkeep/data-path-auditor.ts";
+import { realClock } from "../../../src/system/real.ts";
 import { eventually } from "../../support/eventually.ts";
 import { exactly } from "../../support/exactly.ts";
 import {
@@ -87,6 +93,20 @@ t.test("a starting Engine gets its handshake at once, and the rest after the rul
   const { overlay } = await overlayNode(t, { commands, wireguard: "none", ...start });
   t.ok((await rulesAtAnswer.promise).length > 0, "the tunnels had their guard by then");
   await endOverlay(overlay);
+});
+
+t.test("the stand-in is kept while the plugin's socket is open, and names are not", async t => {
+  const dir = mkdtempSync(join(tmpdir(), "swarmd-plugin-"));
+  t.teardown(() => rmSync(dir, { recursive: true }));
+  const socketPath = join(dir, "names");
+  const names = createServer().listen(socketPath);
+  t.teardown(() => names.close());
+  const kept = once(names, "connection");
+  const deps = { clock: realClock, logger: silentLogger };
+  const standIn = new StandInLink({ script: "", args: [], socketPath }, deps);
+  const duringStart = (): Promise<void> => t.resolves(kept).then(() => undefined);
+  const node = { commands: new HostTables(), wireguard: "none", standIn, duringStart };
+  await endOverlay((await overlayNode(t, node)).overlay);
 });
 
 t.test("a host without overlay networks tells the Engine why", async t => {
