@@ -79,7 +79,10 @@ module.exports = {
       from: { path: "^src/", pathNot: "^src/(overlay|migrations/host)/" },
       to: {
         path: "^src/overlay/",
-        pathNot: ["^src/overlay/(data-path|host-probe|overlay)\\.ts$", "^src/overlay/stand-in/"],
+        pathNot: [
+          "^src/overlay/(data-path|early-socket|host-probe|overlay)\\.ts$",
+          "^src/overlay/stand-in/",
+        ],
       },
     },
     {

@@ -1,40 +1,13 @@
-import { setMaxListeners } from "node:events";
-import { mkdir } from "node:fs/promises";
-import { Agent } from "node:http";
-import { dirname, join } from "node:path";
+import { existsSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { OwnApiCredentials } from "../api/access/credentials.ts";
-import { AuditLog } from "../api/audit/audit-log.ts";
-import { ApiServer } from "../api/server.ts";
 import { errorMessage, isSwarmError, SwarmError } from "../base/errors.ts";
-import { firstOf } from "../base/first-of.ts";
-import type { Logger } from "../base/logger.ts";
-import { PRODUCT_VERSION } from "../base/version.ts";
-import { EngineClient } from "../engine/engine-client.ts";
-import { parseHttpAddress } from "../metrics/core/address.ts";
-import { MetricsServer } from "../metrics/server.ts";
-import { CLUSTER_SOCKET_NAME } from "../model/node/container-requests.ts";
-import { HostProbe } from "../overlay/host-probe.ts";
-import { protectFromOomKiller } from "../system/files/oom-score.ts";
-import { HostCommands } from "../system/host-commands.ts";
-import { isHostStopping } from "../system/host-stopping.ts";
-import { KernelRng, newIdSource } from "../system/kernel-rng.ts";
-import type { LogOutput } from "../system/log-output.ts";
-import { newLogger, standardError } from "../system/logger.ts";
-import { LoopMonitor } from "../system/loop-monitor.ts";
-import { MemoryTrimmer } from "../system/memory-trimmer.ts";
-import { maxOpenFiles } from "../system/open-files.ts";
+import { EarlySocket } from "../overlay/early-socket.ts";
+import { type LogOutput, standardError } from "../system/log-output.ts";
 import { PassedSockets } from "../system/passed-sockets.ts";
-import { processReport } from "../system/process-report.ts";
 import { realClock } from "../system/real.ts";
-import { Watchdog } from "../system/watchdog.ts";
 import { type DaemonConfig, DEFAULT_CONFIG_FILE, loadConfig, SETTINGS } from "./config.ts";
 import { lockDataDir } from "./disk/data-dir.ts";
-import { migrateThisHost } from "./host-migration.ts";
-import { Lifecycle } from "./lifecycle.ts";
-import { DaemonMetrics } from "./metrics.ts";
-import { SwarmEventRelay } from "./node/event-relay.ts";
-import { API_ROUTES } from "./routes.ts";
+import { nodeFileOf } from "./disk/folders.ts";
 import { RunningSettings } from "./running-settings.ts";
 
 /** Exit codes of the daemon (docs/operate/operations.md). */
@@ -112,7 +85,7 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
     const log = standardError();
     process.on("uncaughtExceptionMonitor", () => log.flushNow());
     const settings = new RunningSettings(await read(), read);
-    await serve(settings, sockets, log).finally(() => log.flushed());
+    await lockAndServe(settings, sockets, log).finally(() => log.flushed());
     return EXIT.ok;
   } catch (error) {
     const reason = errorMessage(error);
@@ -124,125 +97,19 @@ export async function runDaemon(argv: readonly string[]): Promise<number> {
   }
 }
 
-/** Creates the server for metrics and health checks; null without --http-addr. */
-function newMetricsServer(
-  config: DaemonConfig,
-  lifecycle: Lifecycle,
-  loop: LoopMonitor,
-  logger: Logger,
-): MetricsServer | null {
-  const address = parseHttpAddress(config.httpAddr);
-  if (address === null) return null;
-  const { httpCert: cert, httpKey: key, httpClientCa: clientCa } = config;
-  const agent = new Agent();
-  const engine = new EngineClient({ socketPath: config.engineSocket, agent }, realClock);
-  const metrics = new DaemonMetrics({
-    lifecycle,
-    loopHealth: () => loop.health(),
-    engineAnswers: () => engine.answers(),
-    version: PRODUCT_VERSION,
-  });
-  return new MetricsServer(
-    { address, tls: cert === "" ? null : { cert, key, clientCa } },
-    {
-      families: () => metrics.families(),
-      health: () => metrics.health(),
-      clock: realClock,
-      logger,
-    },
-  );
-}
-
-/** Runs until a signal. Rejects if the daemon cannot start or continue. */
-async function serve(
+/** The rest of the daemon takes longer to load than a booting Engine takes to look for its network plugin. */
+async function lockAndServe(
   settings: RunningSettings,
   sockets: PassedSockets,
   log: LogOutput,
 ): Promise<void> {
-  const config = settings.current;
-  const logger = newLogger({ level: () => settings.current.logLevel }, log);
-  // Many calls listen to the same abort signals, so a large number of listeners is not a leak.
-  setMaxListeners(0);
-  const stopped = Promise.withResolvers<string>();
-  for (const signal of ["SIGTERM", "SIGINT"] as const) {
-    process.on(signal, () => stopped.resolve(signal));
-  }
-  process.on("SIGUSR1", () => logger.info("process report", processReport()));
-  let reloaded = Promise.resolve();
-  process.on("SIGHUP", () => {
-    reloaded = reloaded.then(() => settings.reload(logger));
-  });
-  if (!protectFromOomKiller("self")) logger.debug("this daemon may not lower its OOM score");
-  const lock = await lockDataDir(config.dataDir);
-  const runDir = dirname(config.socket);
-  await mkdir(runDir, { recursive: true, mode: 0o755 });
-  const commands = new HostCommands({ clock: realClock });
-  const probe = new HostProbe({ commands });
-  // Examine the host for overlay networks now, so that the result is there when the node joins a cluster.
-  if (config.pluginSocket !== "") void probe.facts();
-  const shared = { clock: realClock, rng: new KernelRng(), ids: newIdSource(), logger };
-  logger.info("starting", { version: PRODUCT_VERSION, dataDir: config.dataDir, pid: process.pid });
+  const { dataDir, pluginSocket } = settings.current;
+  const lock = await lockDataDir(dataDir);
   try {
-    const { dataDir } = config;
-    await migrateThisHost({ ...config, runDir }, { commands, logger });
-    const ownResources = (): DaemonConfig["genericResources"] => settings.current.genericResources;
-    const requests = new AuditLog({ dataDir }, shared);
-    const events = new SwarmEventRelay();
-    const credentials = new OwnApiCredentials(shared);
-    const deps = { ...shared, commands, probe, requests, events, credentials, ownResources };
-    const lifecycle = await Lifecycle.open({ config, runDir }, deps);
-    // Runs after the first SIGHUP handler, and tells the leader about the reloaded generic resources.
-    process.on("SIGHUP", () => void reloaded.then(() => lifecycle.describeNow()));
-    const counters = (): Readonly<Record<string, number>> => lifecycle.counters();
-    const loop = new LoopMonitor({ clock: realClock, logger, counters });
-    const api = new ApiServer(
-      {
-        socketPath: config.socket,
-        clusterSocketPath: join(runDir, CLUSTER_SOCKET_NAME),
-        passedSockets: sockets.take(),
-        engineSocketPath: config.engineSocket,
-        apiAddr: config.apiAddr,
-        maxOpenFiles: maxOpenFiles(),
-        productVersion: PRODUCT_VERSION,
-      },
-      {
-        ...shared,
-        lifecycle,
-        routes: API_ROUTES,
-        manager: () => lifecycle.node?.manager ?? null,
-        worker: () => lifecycle.node?.worker ?? null,
-        events,
-        credentials,
-        requests,
-        loopHealth: () => loop.health(),
-      },
-    );
-    const metrics = newMetricsServer(config, lifecycle, loop, logger);
-    const trimmer = new MemoryTrimmer(shared);
-    const watchdog = new Watchdog({ ...shared, locksAtRestart: () => lifecycle.locksAtRestart });
-    try {
-      loop.start();
-      await lifecycle.resumed();
-      await api.start();
-      await metrics?.start();
-      logger.info("ready", { socket: config.socket });
-      await trimmer.start();
-      await watchdog.start(process.env, process.pid);
-      const signal = await firstOf([stopped.promise, lifecycle.failed]);
-      logger.info("stopping", { signal });
-    } finally {
-      // Stop the node before the API, so that the API still answers while leadership is transferred.
-      await lifecycle.close((await isHostStopping(commands)) ? "shutdown" : "restart");
-      await api.close();
-      await requests.flushed();
-      await metrics?.close();
-      loop.stop();
-      trimmer.stop();
-      watchdog.stop();
-    }
-  } catch (error) {
-    logger.error("the daemon exits", { error: errorMessage(error) });
-    throw error;
+    const hasPlugin = pluginSocket !== "" && existsSync(nodeFileOf(dataDir));
+    using earlySocket = hasPlugin ? await EarlySocket.afterBoot(pluginSocket, realClock) : null;
+    const { serve } = await import("./serve.ts");
+    await serve(settings, { sockets, earlySocket, log });
   } finally {
     await lock.release();
   }

@@ -1,7 +1,8 @@
 import { StandIn } from "../overlay/stand-in/stand-in.ts";
 import { HostCommands } from "../system/host-commands.ts";
 import { KernelRng } from "../system/kernel-rng.ts";
-import { newLogger, standardError } from "../system/logger.ts";
+import { standardError } from "../system/log-output.ts";
+import { newLogger } from "../system/logger.ts";
 import { realClock } from "../system/real.ts";
 
 /**

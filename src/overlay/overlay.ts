@@ -4,7 +4,6 @@ import type { Commands, LinePrograms } from "../base/commands.ts";
 import { deepEqual } from "../base/deep-equal.ts";
 import { errorMessage, isDiskFull, SwarmError } from "../base/errors.ts";
 import { firstOf } from "../base/first-of.ts";
-import type { Logger } from "../base/logger.ts";
 import type { Rng } from "../base/rng.ts";
 import type { AssignedTask } from "../model/node/assignment.ts";
 import type { AttachedNetwork } from "../model/node/name-resolution.ts";
@@ -56,7 +55,7 @@ import type { DnsServer } from "./names/dns-server.ts";
 import { Naming } from "./names/naming.ts";
 import type { EngineSide } from "./plugin/engine-side.ts";
 import { pluginMethods } from "./plugin/network-driver.ts";
-import { PluginServer } from "./plugin/plugin-server.ts";
+import { PluginServer, type PluginServerDeps } from "./plugin/plugin-server.ts";
 import { Prober } from "./reports/prober.ts";
 import { Reports } from "./reports/reports.ts";
 import type { StandInLink } from "./stand-in/link.ts";
@@ -95,7 +94,7 @@ export interface OverlayOptions {
   readonly allowedSources: readonly string[];
 }
 
-export interface OverlayDeps extends Pick<ChangeMonitorsDeps, "subscribe"> {
+export interface OverlayDeps extends Pick<ChangeMonitorsDeps, "subscribe">, PluginServerDeps {
   readonly engine: EngineSide;
   readonly commands: Commands & LinePrograms;
   readonly probe: Pick<HostProbe, "facts">;
@@ -104,7 +103,6 @@ export interface OverlayDeps extends Pick<ChangeMonitorsDeps, "subscribe"> {
   readonly underlayOf?: (addr: string) => Promise<Underlay>;
   readonly clock: Clock;
   readonly rng: Rng;
-  readonly logger: Logger;
 }
 
 /**

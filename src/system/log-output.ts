@@ -3,6 +3,7 @@ import { promisify } from "node:util";
 import { type Clock, sleep } from "../base/clock.ts";
 import { errnoOf } from "../base/errors.ts";
 import { MIB } from "../base/units.ts";
+import { realClock } from "./real.ts";
 
 const WAITING_CHARS_MAX = MIB;
 /** Delay before a write to a full pipe is repeated. */
@@ -71,4 +72,8 @@ export class LogOutput {
     }
     return true;
   }
+}
+
+export function standardError(): LogOutput {
+  return new LogOutput(2, realClock);
 }

@@ -1,7 +1,6 @@
 import { pino } from "pino";
 import type { LogFields, Logger } from "../base/logger.ts";
-import { LogOutput } from "./log-output.ts";
-import { realClock } from "./real.ts";
+import { standardError } from "./log-output.ts";
 
 const LEVELS = { debug: 0, info: 1, warn: 2, error: 3 } as const;
 export type LogLevel = keyof typeof LEVELS;
@@ -21,10 +20,6 @@ export function newLogger(
     output,
   );
   return wrap(root, options.level);
-}
-
-export function standardError(): LogOutput {
-  return new LogOutput(2, realClock);
 }
 
 function wrap(log: pino.Logger, lowest: () => LogLevel): Logger {

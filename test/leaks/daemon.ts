@@ -31,7 +31,7 @@ export interface Daemon {
   call<T>(method: string, path: string, body?: object): Promise<T>;
 }
 
-/** A daemon in this process, wired like src/daemon/main.ts. Its Engine is another process. */
+/** A daemon in this process, wired like src/daemon/serve.ts. Its Engine is another process. */
 export async function startDaemon(
   name: string,
   parent: string,

@@ -5,6 +5,7 @@ import { errnoOf, errorMessage, SwarmError } from "../../base/errors.ts";
 import { HOST_STEPS } from "../../migrations/host/steps.ts";
 import type { HostProgress } from "../../migrations/migrate-host.ts";
 import { replaceFile } from "../../system/files/durable.ts";
+import { nodeFileOf } from "./folders.ts";
 
 /**
  * Version of the data directory. It rises only with a change that earlier releases would misread, because
@@ -31,7 +32,7 @@ export async function checkDataFormat(
   const path = join(dataDir, "format.json");
   const found = await readRecord(path);
   // Without format.json, the directory is new or was written before that file existed, in format 1.
-  const isNew = !existsSync(join(dataDir, "node.json"));
+  const isNew = !existsSync(nodeFileOf(dataDir));
   const lastMigration = isNew ? HOST_STEPS.length : 0;
   const record = found ?? { format: DATA_FORMAT, by: productVersion, lastMigration };
   if (record.format > DATA_FORMAT) {

@@ -6,6 +6,11 @@ export async function eraseLog(dataDir: string): Promise<void> {
   await rm(raftDirOf(dataDir), { recursive: true, force: true });
 }
 
+/** The file of a node that belongs to a cluster. */
+export function nodeFileOf(dataDir: string): string {
+  return join(dataDir, "node.json");
+}
+
 export function raftDirOf(dataDir: string): string {
   return join(dataDir, "raft");
 }

@@ -1,11 +1,10 @@
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
-import { join } from "node:path";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Credentials } from "../../rpc/ports.ts";
 import type { IdentityStore } from "../../tls/identity-store.ts";
-import { eraseLog, eraseWorker, raftDirOf } from "./folders.ts";
+import { eraseLog, eraseWorker, nodeFileOf, raftDirOf } from "./folders.ts";
 import { eraseNewGroups } from "./new-group.ts";
 import { type NodeState, NodeStateFile } from "./node-state.ts";
 
@@ -27,7 +26,7 @@ export class MembershipFiles {
     this.#dataDir = options.dataDir;
     this.#identity = deps.identity;
     this.#logger = deps.logger;
-    this.stateFile = new NodeStateFile(join(options.dataDir, "node.json"));
+    this.stateFile = new NodeStateFile(nodeFileOf(options.dataDir));
   }
 
   /**

@@ -16,6 +16,7 @@ import { type ImageSweepDeps, sweepImages } from "../../images/sweep.ts";
 import type { GenericResourceSpec } from "../../model/api/service-spec.ts";
 import { REBOOT_REQUIRED_FILE } from "../../model/state/reboot.ts";
 import type { NodeRole } from "../../model/state/rows.ts";
+import type { EarlySocket } from "../../overlay/early-socket.ts";
 import type { HostProbe } from "../../overlay/host-probe.ts";
 import type { StartMode } from "../../raft/driver/options.ts";
 import { RAFT_CLIENT_LIMITS } from "../../raft/transport/client-limits.ts";
@@ -62,6 +63,7 @@ export interface ClusterNodeDeps extends LocalEngine {
   readonly credentials: OwnApiCredentials;
   readonly commands: HostCommands;
   readonly probe: HostProbe;
+  readonly earlySocket?: EarlySocket | null;
   /** The audit log of requests to this host's API. */
   readonly requests: AuditLog;
   /** The generic resources in the daemon's settings, which may change on a reload. */
@@ -301,6 +303,7 @@ export class ClusterNode {
         },
         commands,
         probe,
+        earlySocket: this.#deps.earlySocket ?? null,
         engine,
         engineInfo,
         requests,

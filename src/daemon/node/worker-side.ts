@@ -31,6 +31,7 @@ import { clashAdvice, clashesOf, clashText } from "../../model/state/host-networ
 import type { NodeRole } from "../../model/state/rows.ts";
 import { isTerminal } from "../../model/state/task-state.ts";
 import { type DataPath, NoDataPath } from "../../overlay/data-path.ts";
+import type { EarlySocket } from "../../overlay/early-socket.ts";
 import type { HostProbe } from "../../overlay/host-probe.ts";
 import { Overlay } from "../../overlay/overlay.ts";
 import { StandInLink } from "../../overlay/stand-in/link.ts";
@@ -96,6 +97,7 @@ export interface WorkerSideDeps extends OwnFacts {
   readonly openTunnel: HostVolumesDeps["openTunnel"];
   readonly commands: HostCommands;
   readonly probe: HostProbe;
+  readonly earlySocket: EarlySocket | null;
   readonly engine: DockerEngine;
   readonly engineInfo: EngineInfo;
   readonly requests: AuditLog;
@@ -509,7 +511,7 @@ function taskFileStore(runDir: string, commands: Commands): TaskFileStore {
 async function openDataPath(options: WorkerSideOptions, deps: WorkerSideDeps): Promise<DataPath> {
   const { pluginSocket, nodeId, clusterId, dataPathAddr: addr } = options;
   if (pluginSocket === "") return new NoDataPath("the daemon was started without them");
-  const { engine, commands, clock, rng, probe } = deps;
+  const { engine, commands, clock, rng, probe, earlySocket } = deps;
   const networks = new EngineNetworks({ clusterId }, { engine });
   const logger = deps.logger.child({ part: "overlay" });
   const dir = join(workerDirOf(options.dataDir), "overlay");
@@ -520,7 +522,7 @@ async function openDataPath(options: WorkerSideOptions, deps: WorkerSideDeps): P
   const standIn = new StandInLink({ script, args, socketPath }, { clock, logger });
   return Overlay.open(
     { nodeId, dir, memoryDir, pluginSocket, addr, allowedSources: options.dataPathSources },
-    { engine: networks, commands, probe, standIn, clock, rng, logger },
+    { engine: networks, commands, probe, standIn, earlySocket, clock, rng, logger },
   );
 }
 

@@ -66,21 +66,7 @@ function object(request: Request, key: string): Request {
 
 type Methods = Readonly<Record<string, PluginMethod>>;
 
-/** What every starting Engine asks, before it serves any container or client. */
-const HANDSHAKE: Methods = {
-  "Plugin.Activate": async () => ({ Implements: ["NetworkDriver", "IpamDriver"] }),
-  "NetworkDriver.GetCapabilities": async () => ({ Scope: "local", ConnectivityScope: "global" }),
-  "IpamDriver.GetCapabilities": async () => ({ RequiresMACAddress: false }),
-  "IpamDriver.GetDefaultAddressSpaces": async () => ({
-    LocalDefaultAddressSpace: "swarmd-local",
-    GlobalDefaultAddressSpace: "swarmd-global",
-  }),
-};
-
-/**
- * All methods of the plugin. Only the handshake is answered before `ready` resolves, so no container is
- * connected until its network has its rules.
- */
+/** The methods of the plugin. Each awaits `ready`, so that no container joins a network without rules. */
 export function pluginMethods(ports: DriverPorts, ready: () => Promise<void>): Methods {
   const held = Object.entries({ ...networkDriverMethods(ports), ...ipamMethods(ports) }).map(
     ([name, method]): [string, PluginMethod] => [
@@ -88,7 +74,7 @@ export function pluginMethods(ports: DriverPorts, ready: () => Promise<void>): M
       request => ready().then(() => method(request)),
     ],
   );
-  return { ...HANDSHAKE, ...Object.fromEntries(held) };
+  return Object.fromEntries(held);
 }
 
 /** Methods of the Engine's remote network driver (libnetwork docs/remote.md). */

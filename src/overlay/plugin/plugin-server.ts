@@ -1,31 +1,27 @@
 import { existsSync } from "node:fs";
-import { mkdir, rm } from "node:fs/promises";
-import http from "node:http";
-import { dirname } from "node:path";
+import type http from "node:http";
 import { errorMessage, SwarmError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { readBytes } from "../../base/read-bytes.ts";
-import { listenOnUnixSocket } from "../../rpc/unix-socket.ts";
+import type { EarlySocket } from "../early-socket.ts";
+import { openPluginSocket, reply } from "./plugin-socket.ts";
 
 /** Handles one method of the Engine's plugin protocol. The Engine gets the text of errors. */
 export type PluginMethod = (request: Readonly<Record<string, unknown>>) => Promise<object>;
 
-const CONTENT_TYPE = "application/vnd.docker.plugins.v1+json";
-/** Only the owner may write to the folder, because whoever can could replace the socket. */
-const DIR_MODE = 0o755;
 const MAX_REQUEST_BYTES = 1024 * 1024;
-/**
- * No time-outs: an idle connection could close just as the Engine uses it. The Engine then repeats its
- * request without the body, and the container does not start.
- */
-const NO_TIMEOUTS = { keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 };
+
+export interface PluginServerDeps {
+  readonly earlySocket?: EarlySocket | null;
+  readonly logger: Logger;
+}
 
 /** Serves the Engine's plugin protocol on a Unix socket (docs.docker.com, "Plugin API"). */
 export class PluginServer {
   readonly #socketPath: string;
   readonly #methods: ReadonlyMap<string, PluginMethod>;
-  readonly #logger: Logger;
-  #server: http.Server;
+  readonly #deps: PluginServerDeps;
+  #server: http.Server | null = null;
   #isClosed = false;
 
   constructor(
@@ -33,65 +29,53 @@ export class PluginServer {
       readonly socketPath: string;
       readonly methods: Readonly<Record<string, PluginMethod>>;
     },
-    deps: { readonly logger: Logger },
+    deps: PluginServerDeps,
   ) {
     this.#socketPath = options.socketPath;
     this.#methods = new Map(Object.entries(options.methods));
-    this.#logger = deps.logger;
-    this.#server = this.#newServer();
-  }
-
-  #newServer(): http.Server {
-    return http.createServer(
-      NO_TIMEOUTS,
-      (request, response) => void this.#serve(request, response),
-    );
+    this.#deps = deps;
   }
 
   async listen(): Promise<void> {
-    await mkdir(dirname(this.#socketPath), { recursive: true, mode: DIR_MODE });
-    // A killed daemon may have left its socket.
-    await rm(this.#socketPath, { force: true });
-    await listenOnUnixSocket(this.#server, this.#socketPath);
+    const serve: http.RequestListener = (request, response) => void this.#serve(request, response);
+    this.#server =
+      this.#deps.earlySocket?.take(serve) ?? (await openPluginSocket(this.#socketPath, serve));
   }
 
   /** Listens again if somebody has removed the socket. Requests in progress continue. */
   async audit(): Promise<void> {
     if (existsSync(this.#socketPath) || this.#isClosed) return;
-    this.#logger.warn("the socket of the network plugin was removed: creating it again");
-    this.#server.close();
-    this.#server = this.#newServer();
+    this.#deps.logger.warn("the socket of the network plugin was removed: creating it again");
+    this.#server?.close();
     await this.listen();
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#server.closeAllConnections();
-    await new Promise<void>(resolve => this.#server.close(() => resolve()));
+    const server = this.#server;
+    if (server === null) return;
+    server.closeAllConnections();
+    await new Promise<void>(resolve => server.close(() => resolve()));
   }
 
   async #serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     const name = (request.url ?? "/").slice(1);
-    const reply = (status: number, body: object): void => {
-      response.writeHead(status, { "Content-Type": CONTENT_TYPE });
-      response.end(JSON.stringify(body));
-    };
     const method = this.#methods.get(name);
     if (method === undefined) {
-      reply(404, { Err: `no such method: ${name}` });
+      reply(response, 404, { Err: `no such method: ${name}` });
       return;
     }
     try {
-      reply(200, await method(await readRequest(request)));
+      reply(response, 200, await method(await readRequest(request)));
     } catch (error) {
-      this.#logger.warn("the Engine's request failed", {
+      this.#deps.logger.warn("the Engine's request failed", {
         method: name,
         error: errorMessage(error),
       });
       // Errors are sent with status 200, because the Engine would otherwise retry for 15 seconds. Its network
       // client reads the field `Err`, and its IPAM client reads `Error`.
       const text = errorMessage(error);
-      reply(200, { Err: text, Error: text });
+      reply(response, 200, { Err: text, Error: text });
     }
   }
 }

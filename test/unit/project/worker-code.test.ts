@@ -9,7 +9,7 @@ const OF_MANAGERS = [
 ];
 
 t.test("a worker loads no planner, operation or Raft log of the managers", async t => {
-  const entry = "src/daemon/main.ts";
+  const entry = "src/daemon/serve.ts";
   const { metafile } = await build({
     entryPoints: [entry],
     bundle: true,
