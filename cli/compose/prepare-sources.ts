@@ -422,6 +422,9 @@ class Preparation {
         await checkSame();
         throw error;
       });
+      // If this machine's Docker is the manager's own, the new name is all that the manager has lacked.
+      const { ready: named } = await this.#resolve(image);
+      if (named !== null) return named;
       const { authOf } = this.#options;
       await sendImage(this.#context, { ...local, name, inUse, authOf }, meter);
       return this.#arrived(image, name, checkSame);

@@ -256,6 +256,8 @@ export class ImageStore {
     for (const name of [...keptIds, givenName(image)]) {
       const found = await this.#images.withDigest(name, hex, signal);
       if (found === null) continue;
+      // As in `offer`, the user's image may have been built or loaded a moment ago.
+      if (!keptIds.has(name)) await this.#images.flush(signal);
       await this.#images.tag(found.Id, own, signal);
       return found;
     }

@@ -212,8 +212,11 @@ async function aLaptop(t: Test, machines = ["x86_64"], variables = {}) {
     const Created = /^shop_sent:.*@sha384:(\d{4})/.exec(Image)?.[1];
     if (Created) return answer({ Found: { Image, Platforms, Volumes: [], Created }, Reason: "" });
     const isOther = "REPLACED" in variables && Image.includes("@");
+    const isTagged = "IS_MANAGER" in variables && /^tag /m.test(readFileSync(CALLS, "utf8"));
     const Found =
-      loaded.has(Image.split("@")[0]) && !isOther ? { Image, Platforms, Volumes: ["/data"] } : null;
+      (isTagged || loaded.has(Image.split("@")[0])) && !isOther
+        ? { Image, Platforms, Volumes: ["/data"] }
+        : null;
     return answer({ Found, Reason: "denied", ...(Found && { InUse: { Image, Layers: [] } }) });
   });
   await once(daemon.listen(join(directory, "s")), "listening");
@@ -515,6 +518,11 @@ t.test("an image that is not built comes from its registry, or else from this ma
   t.match(local, { sent: { "mine:1": { image: `${name}@${contentDigest(FOUND)}` } } });
   t.ok(local.calls.includes(`tag -- id ${name}`));
   t.strictSame([...loaded], [name]);
+  const manager = await aLaptop(t, ["x86_64"], { IS_MANAGER: "1" });
+  t.match(await manager.up(images("mine:1")), {
+    sent: { "mine:1": { image: `${name}@${contentDigest(FOUND)}` } },
+  });
+  t.equal(manager.loaded.size, 0, "the manager's own Engine is sent nothing");
   const other = await aLaptop(t, ["aarch64"]);
   t.match((await other.up(images("mine:1"))).error?.message, /has it only for amd64/);
 });
