@@ -1,13 +1,27 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import type { BrowserContext } from "playwright-core";
+import type { BrowserContext, Page } from "playwright-core";
 import { MB, MS_PER_S } from "../../../src/base/units.ts";
 import type { LabHost } from "../../lab/lab.ts";
+import { eventually } from "../../support/eventually.ts";
 import { launchBrowser } from "../../support/page-browser.ts";
 import type { Cost, Scene } from "./scene.ts";
 import type { Visit } from "./subject.ts";
 
 const PAGE_LIMIT_MS = 60_000;
+
+/** Playwright's own waits soon look only twice a second, which would count as the page's time. */
+function until(what: string, probe: () => Promise<boolean>): Promise<unknown> {
+  return eventually(probe, { what, everyMs: 30, timeoutMs: PAGE_LIMIT_MS });
+}
+
+export function untilShown(page: Page, selector: string): Promise<unknown> {
+  return until(selector, () => page.locator(selector).first().isVisible());
+}
+
+export function untilCount(page: Page, selector: string, count: number): Promise<unknown> {
+  return until(selector, async () => (await page.locator(selector).count()) >= count);
+}
 
 /** `swarmd ui` on this machine's loopback, and a browser that has shown it before. */
 export class Viewer implements AsyncDisposable {

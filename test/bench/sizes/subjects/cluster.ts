@@ -1,12 +1,9 @@
 import type { Page } from "playwright-core";
 import { INCIDENTS_PER_SERVICE, writePastWeek } from "../past-week.ts";
 import { idle, named, START, type Subject, UP } from "../subject.ts";
+import { untilCount, untilShown } from "../viewer.ts";
 
 /** Many services, problems, secrets and records. */
-
-async function untilCount(page: Page, selector: string, count: number): Promise<void> {
-  await page.waitForSelector(`${selector} >> nth=${count - 1}`, { state: "attached" });
-}
 
 const RUNNING = "$ENGINE ps -q --filter name=^$NAME";
 const ALL_RUN = `same $(${RUNNING} | wc -l) $N`;
@@ -134,8 +131,8 @@ const HISTORY_DIR = "$M1/data/worker/history";
 
 /** The overview has the charts of four sites, and a button for the others. */
 async function charts(page: Page, size: number, step: string): Promise<void> {
-  await page.waitForSelector(`.history figure[aria-label='Requests in ${step}']`);
-  await page.waitForSelector(`.history button >> text="${size - 4} more"`);
+  await untilShown(page, `.history figure[aria-label='Requests in ${step}']`);
+  await untilShown(page, `.history button >> text="${size - 4} more"`);
 }
 
 const HISTORY: Subject = {

@@ -1,6 +1,7 @@
 import { serviceOf } from "../../../support/e2e.ts";
 import { SUM } from "../scene.ts";
 import { idle, type Row, type Subject, UP, type Visit } from "../subject.ts";
+import { untilShown } from "../viewer.ts";
 
 /** Logs, `cp` and `exec`, with the container beside the command and on another host. */
 
@@ -13,7 +14,7 @@ const [ALL, TAIL] = [hasLines("1"), hasLines("$((N - 198))")];
 const lastLines = async (...[open, scene]: Parameters<Visit>) => {
   const { ID } = await serviceOf(scene.lab.host("m1"), `${scene.nameOf("own")}_app`);
   const page = await open(`#/services/${ID}`);
-  await page.waitForSelector(`.lines >> text=request=${scene.size};`);
+  await untilShown(page, `.lines >> text=request=${scene.size};`);
   return page;
 };
 
@@ -46,7 +47,7 @@ const LOG_ROWS: readonly Row[] = [
       const page = await lastLines(open, scene);
       await page.fill(".logs input", "request=77;");
       const lines = (scene.size + 1).toLocaleString("en");
-      await page.waitForSelector(`.logs small >> text="1 result in ${lines} lines."`);
+      await untilShown(page, `.logs small >> text="1 result in ${lines} lines."`);
     },
     run: "$DOCKER logs $APP | grep 'request=77;'",
     check: "same $(wc -l <out) 1",
