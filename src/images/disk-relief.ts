@@ -7,7 +7,7 @@ import { readService } from "../model/service/read-service.ts";
 import { lacksRoom } from "../model/state/disk.ts";
 import { type StateView, specOfTask } from "../model/state/view.ts";
 import { type Duty, type DutyDeps, onChanges } from "../state/on-changes.ts";
-import { essentialImages, keyOf, MANAGER_COPIES_MIN, surplusOf } from "./core/ranks.ts";
+import { essentialNames, keyOf, MANAGER_COPIES_MIN, surplusOf } from "./core/ranks.ts";
 
 /** Interval at which a node without room is asked again, because images become unneeded as tasks end. */
 export const RELIEF_EVERY_MS = 10_000;
@@ -107,8 +107,8 @@ async function keptElsewhere(
   names: readonly string[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
-  const essential = essentialImages(view);
-  const images = [...new Set(names.flatMap(name => essential.get(keyOf(name)) ?? []))];
+  const keys = new Set(names.map(keyOf));
+  const images = essentialNames(view).filter(image => keys.has(keyOf(image)));
   if (images.length === 0) return new Set();
   const managers = [...view.table("members").all()].map(member => member.nodeId);
   const others = new Set([...managers, ...oneUserEach(view, images, nodeId)]);
@@ -126,7 +126,9 @@ async function keptElsewhere(
     const givers = holders.filter(([id]) => managers.includes(id));
     return givers.length >= (managers.includes(nodeId) ? MANAGER_COPIES_MIN : 1);
   };
-  return new Set(images.filter(isKept).map(keyOf));
+  // Nodes keep the files of projects by name, so a copy under one name proves none under another.
+  const lacking = new Set(images.filter(image => !isKept(image)).map(keyOf));
+  return new Set(images.map(keyOf)).difference(lacking);
 }
 
 /** For each image, another node that has run it. */

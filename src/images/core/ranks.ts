@@ -94,11 +94,15 @@ function previousImages(view: StateView, services: readonly Service[]): readonly
   ]);
 }
 
+/** The essential images as specs name them. Several may have one key. */
+export function essentialNames(view: StateView): readonly string[] {
+  const services = view.table("services").unordered();
+  return [...new Set([...currentImages(view, services), ...previousImages(view, services)])];
+}
+
 /** The images of services and of the previous release, by `keyOf`. Their last copies are never removed. */
 export function essentialImages(view: StateView): ReadonlyMap<string, string> {
-  const services = view.table("services").unordered();
-  const images = new Set([...currentImages(view, services), ...previousImages(view, services)]);
-  return new Map([...images].map(image => [keyOf(image), image]));
+  return new Map(essentialNames(view).map(image => [keyOf(image), image]));
 }
 
 /**

@@ -51,7 +51,12 @@ t.test("a node under pressure may remove what no service or rollback needs", asy
 });
 
 t.test("managers that all lack room keep the last copies of a current image", async t => {
-  const keepers = async (Image: string, silentId = "", armId = ""): Promise<number> => {
+  const keepers = async (
+    Image: string,
+    silentId = "",
+    armId = "",
+    twin = Image,
+  ): Promise<number> => {
     const { store, clock } = aWorld();
     const holders = new Set(["m1", "m2", "m3"]);
     for (const [raftId, id] of [...holders].entries())
@@ -60,10 +65,9 @@ t.test("managers that all lack room keep the last copies of a current image", as
         table: "members",
         row: { id, nodeId: id, raftId, addr: id },
       });
+    const running = (Image: string) => aSpec("web", { TaskTemplate: { ContainerSpec: { Image } } });
     store.put(
-      ...createService(
-        aService({ id: "s", spec: aSpec("web", { TaskTemplate: { ContainerSpec: { Image } } }) }),
-      ),
+      ...createService(aService({ id: "s", spec: running(twin), previousSpec: running(Image) })),
     );
     const carrier: QuestionCarrier = {
       ask: async (nodeId, question) => {
@@ -84,6 +88,7 @@ t.test("managers that all lack room keep the last copies of a current image", as
   t.equal(await keepers("app:1", "", "m3"), 2, "one for each architecture");
   t.equal(await keepers(built), 2);
   t.equal(await keepers(built, "m3"), 3, "the copy of a silent manager does not count");
+  t.equal(await keepers(built, "", "", `other-${built}`), 3, "nor do copies under another name");
 });
 
 t.test("a node under pressure is the scheduler's last choice", async t => {
