@@ -14,7 +14,7 @@ import { dirname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { errorMessage, isSwarmError, orMissing, SwarmError } from "../base/errors.ts";
 import { Turns } from "../base/turns.ts";
-import { MIB, MS_PER_MINUTE } from "../base/units.ts";
+import { MIB, MS_PER_DAY, MS_PER_MINUTE } from "../base/units.ts";
 import type { DockerEngine, EngineBody } from "../engine/docker-engine.ts";
 import { givenName, nameOnNode } from "../model/service/options/cluster-image.ts";
 import { replaceFile, syncDir } from "../system/files/durable.ts";
@@ -33,6 +33,8 @@ const PARTIAL = "partial";
 const PRIVATE_DIRECTORY = 0o700;
 /** The Engine may restart with another folder. */
 const ROOT_KEPT_MS = MS_PER_MINUTE;
+/** The release of a push may wait for hours, or never come. */
+const AWAITED_MS = MS_PER_DAY;
 const OUT_OF_REACH = ["ENOENT", "EACCES", "EPERM", "EROFS"];
 
 interface ImageRecord extends ReceivedLayer {
@@ -57,8 +59,8 @@ export class FileImages {
   readonly #turns = new Turns();
   /** The names of the images whose layer this process has written or verified. */
   readonly #intact = new Set<string>();
-  /** For each given name, the last push, until a service uses it. Its release may wait for hours. */
-  readonly #awaited = new Map<string, string>();
+  /** For each given name, the last push, until a service uses it. */
+  readonly #awaited = new Map<string, { readonly name: string; readonly untilMs: number }>();
   #folder: { readonly path: string | null; readonly untilMs: number } | null = null;
   #hasSpooled = false;
 
@@ -117,10 +119,11 @@ export class FileImages {
     return this.#receive(archive, imageOf, signal);
   }
 
-  /** Like `add`, for a name without a digest. The image stays until `markUsed` or the name's next push. */
+  /** Like `add`, for a name without a digest. The image stays for a day, unless it is used or replaced. */
   addPushed(given: string, archive: EngineBody, signal: AbortSignal): Promise<boolean> {
     const imageOf = (digest: string): string => {
-      this.#awaited.set(given, nameOnNode(`${given}@${digest}`));
+      const untilMs = this.#deps.clock.monoMs() + AWAITED_MS;
+      this.#awaited.set(given, { name: nameOnNode(`${given}@${digest}`), untilMs });
       return `${given}@${digest}`;
     };
     return this.#receive(archive, imageOf, signal);
@@ -176,14 +179,17 @@ export class FileImages {
   }
 
   markUsed(image: string): void {
-    if (this.#awaited.get(givenName(image)) === nameOnNode(image))
+    if (this.#awaited.get(givenName(image))?.name === nameOnNode(image))
       this.#awaited.delete(givenName(image));
   }
 
   /** Returns false if the image is not here, or stays. */
   async remove(name: string, signal: AbortSignal): Promise<boolean> {
     const folder = await this.#findFolder(signal);
-    if (folder === null || this.#awaited.values().some(other => other === name)) return false;
+    const nowMs = this.#deps.clock.monoMs();
+    for (const [given, { untilMs }] of this.#awaited)
+      if (untilMs <= nowMs) this.#awaited.delete(given);
+    if (folder === null || this.#awaited.values().some(push => push.name === name)) return false;
     return this.#turns.take(name, async () => {
       this.#intact.delete(name);
       const dir = join(folder, keyOf(name));

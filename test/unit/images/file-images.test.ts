@@ -8,6 +8,7 @@ import { pack } from "tar-stream";
 import { packFiles } from "../../../cli/compose/files-image.ts";
 import { SwarmError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
+import { MS_PER_DAY } from "../../../src/base/units.ts";
 import { DockerEngine } from "../../../src/engine/docker-engine.ts";
 import { layerReader } from "../../../src/features/project-files/host/layer-reader.ts";
 import { CheckedArchive } from "../../../src/images/checked-archive.ts";
@@ -53,7 +54,7 @@ async function aNode(t: Test, root = newDirectory()) {
     readdirSync(root, { recursive: true, withFileTypes: true })
       .filter(entry => entry.isFile())
       .map(entry => join(entry.parentPath, entry.name));
-  return { ...restart(), restart, fake, stored };
+  return { ...restart(), restart, fake, stored, clock: deps.clock };
 }
 
 function archiveOf(files: Readonly<Record<string, unknown>>): Readable {
@@ -107,6 +108,14 @@ t.test("a push stays until a service has used it, or the next one comes", async 
   if (found !== null) await store.markUsed(next.image, found);
   t.equal(await store.release(nameOnNode(next.image), signal), true);
   t.strictSame(stored(), []);
+});
+
+t.test("a push that no service uses goes after a day", async t => {
+  const { store, clock } = await aNode(t);
+  const { image, archive } = await filesWith("1");
+  await store.loadPushed(await archive(), signal, 0, NAME);
+  clock.advance(MS_PER_DAY);
+  t.equal(await store.release(nameOnNode(image), signal), true);
 });
 
 t.test("a damaged copy is not used, and can be replaced", async t => {
