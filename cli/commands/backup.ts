@@ -4,7 +4,6 @@ import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
 import { KIB } from "../../src/base/units.ts";
-import type { ClusterImageView } from "../../src/model/answers/cluster-image-view.ts";
 import type { BucketAccess } from "../../src/model/state/bucket-rows.ts";
 import { syncDir } from "../../src/system/files/durable.ts";
 import { isRecoveryFile, parseRecoveryFile } from "../bucket/recovery-file.ts";
@@ -75,12 +74,11 @@ async function backup(context: CliContext, file: string, flags: PassphraseFlags)
 async function imagesNote(context: CliContext): Promise<string> {
   const start = "Images without a registry are not in it either";
   try {
-    const all = await context.client().get<readonly ClusterImageView[]>("/swarmd/v1/images");
-    const names = all.filter(({ services }) => services.length > 0).map(({ name }) => name);
+    const names = await context.client().own("POST /swarmd/v1/images/savable");
     if (names.length === 0) return "";
-    return `${start}. Save them on a manager:\n  docker save -o images.tar ${names.join(" ")}\n`;
+    return `${start}. Save them on this manager:\n  docker save -o images.tar ${names.join(" ")}\n`;
   } catch (error) {
-    return `${start}, and the cluster cannot list them now (${faultText(error)}).\n`;
+    return `${start}, and the cluster cannot provide them now (${faultText(error)}).\n`;
   }
 }
 

@@ -48,6 +48,7 @@ export interface ImageOffersDeps {
     | "isPulled"
     | "loadAny"
     | "loadPushed"
+    | "copyToEngine"
   >;
   readonly taker: Pick<ImageTaker, "holders">;
   readonly puller: Pick<ImagePuller, "volumesOf">;
@@ -195,6 +196,16 @@ export class ImageOffers {
   ): Promise<readonly LoadMessage[]> {
     const { store, room } = this.#deps;
     return room.transfer(SENT, own => store.loadPushed(archive, own, skip, announced), signal);
+  }
+
+  /** See `ImageStore.copyToEngine`. */
+  copyToEngine(name: string, signal: AbortSignal): Promise<void> {
+    const { store, room } = this.#deps;
+    return room.transfer(
+      { image: name, purpose: "need" },
+      own => store.copyToEngine(name, own),
+      signal,
+    );
   }
 
   /**

@@ -89,7 +89,7 @@ export interface ImageArchive extends EngineBody {
  * layer as a compressed file, a *blob*, whose digest differs from that of the layer.
  *
  * The images of projects' paths arrive in `files` instead. The Engine has them only if swarmd cannot reach
- * its folder, or after a restore from the bucket. STORED(0.8): that release loaded them all into the Engine.
+ * its folder, for `docker save`, or after a restore. STORED(0.8): that release loaded them all into it.
  */
 export class ImageStore {
   readonly #engine: DockerEngine;
@@ -556,6 +556,17 @@ export class ImageStore {
     } catch (error) {
       this.#deps.logger.info("a replaced image stays", { image: id, error: errorMessage(error) });
     }
+  }
+
+  /** Has `docker save` find this `nameOnNode`, also if it is kept as a file. */
+  async copyToEngine(name: string, signal: AbortSignal): Promise<void> {
+    const found = await this.#files?.find(name, signal);
+    if (!found || (await this.#images.inspect(name, signal)) !== null) return;
+    const archive = new ArchiveWriter(filesOfFileImage(found, name, 0));
+    const [failure] = (await this.#images.load(archive, signal)).flatMap(
+      one => loadFailure(one) ?? [],
+    );
+    if (failure !== undefined) throw new SwarmError("failed_precondition", failure);
   }
 
   /** Records that a service needs this image of the cluster. `found` is this node's copy. */

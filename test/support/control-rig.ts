@@ -130,6 +130,7 @@ export const NO_OFFERS: ManagerParts["images"] = {
   pushRefusal: async () => notScripted(),
   load: async () => notScripted(),
   loadPushed: async () => notScripted(),
+  copyToEngine: async () => notScripted(),
 };
 
 /** A node that records the calls. */

@@ -75,6 +75,14 @@ async function loadDurably(exchange: Exchange, archive: EngineBody, skip: number
   response.end(messages.map(message => `${JSON.stringify(message)}\n`).join(""));
 }
 
+async function makeSavable(exchange: Exchange): Promise<readonly string[]> {
+  const all = await exchange.run("image.list", { prune: false });
+  const names = all.filter(({ services }) => services.length > 0).map(({ name }) => name);
+  for (const name of names)
+    await managerOf(exchange.deps).images.copyToEngine(name, exchange.signal);
+  return names;
+}
+
 export const IMAGE_ROUTES = [
   {
     method: "GET",
@@ -136,6 +144,15 @@ export const IMAGE_ROUTES = [
     operation: "image.list",
     args: () => ({ prune: false }),
     help: "Returns the images that are not in a registry, with the services that need them, and the nodes.",
+  }),
+  ownRoute({
+    method: "POST",
+    pattern: "/swarmd/v1/images/savable",
+    access: "admin",
+    answer: (_, exchange) => makeSavable(exchange),
+    help:
+      "Returns the names of those that services need, for `docker save` on this manager. It first loads " +
+      "the files of projects into the Engine.",
   }),
   operationRoute({
     method: "POST",

@@ -111,6 +111,12 @@ export async function testPrunes(t: Test, lab: Lab): Promise<void> {
     t.notMatch(await compose("history"), /outside/);
   });
 
+  await t.test("the command that swarmd backup prints saves the project's files too", async t => {
+    const save = /docker save .*/.exec(await must(m1, "backup", join(lab.dir, "state")))?.[0];
+    const script = `${save} && tar -xOf images.tar manifest.json`;
+    t.match(await m1.exec(["env", "-C", lab.dir, "sh", "-c", script]), /motd[^"]*:swarmd-files/);
+  });
+
   await t.test("after a prune and a reboot, all services start", async t => {
     await prune(m1);
     await m1.shutdown();

@@ -12,7 +12,7 @@ t.test("two backups to one file do not disturb each other", async t => {
   const socket = join(dir, "s");
   const answers: ServerResponse[] = [];
   const server = createServer(({ url }, response) => {
-    if (url === "/swarmd/v1/images") return void response.end("[]");
+    if (url === "/swarmd/v1/images/savable") return void response.end("[]");
     response.write("begin ");
     answers.push(response);
   });
@@ -38,13 +38,9 @@ t.test("two backups to one file do not disturb each other", async t => {
 });
 
 t.test("a backup names the images that it lacks", async t => {
-  const images = [
-    { name: "app:2.swarmd-3f9c21ab77de", services: ["web"], nodes: [] },
-    { name: "app:1.swarmd-0123456789ab", services: [], nodes: ["m1"] },
-  ];
   const { socket } = await fakeDaemon(t, {
     "GET /swarmd/v1/backup": "state",
-    "GET /swarmd/v1/images": images,
+    "POST /swarmd/v1/images/savable": ["app:2.swarmd-3f9c21ab77de"],
   });
   const { out } = await runProgram(
     socket,
