@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { NODE_FLAGS } from "../../packaging/node-flags.ts";
+import { NODE_FLAGS, startLine } from "../../packaging/node-flags.ts";
 import { DAEMON_ENV } from "../../src/base/node-flags.ts";
 import { binPath, engineOf, type LabContext } from "./context.ts";
 import { engineStart } from "./engines.ts";
@@ -83,8 +83,10 @@ export function swarmdCommand(lab: LabContext): string[] {
 }
 
 /** A script is run by the Node.js of this process; an installed swarmd brings its own. */
+const SCRIPT = /\.m?[jt]s$/;
+
 function startOf(bin: string): string[] {
-  return /\.m?[jt]s$/.test(bin) ? [process.execPath, ...NODE_FLAGS, bin] : [bin];
+  return SCRIPT.test(bin) ? [process.execPath, ...NODE_FLAGS, bin] : [bin];
 }
 
 /** What a login on the host has in its environment. */
@@ -103,8 +105,11 @@ export async function prepareDisk(lab: LabContext, host: string): Promise<void> 
 export async function writeCommand(lab: LabContext): Promise<void> {
   const dir = binPath(lab.dir);
   await mkdir(dir, { recursive: true });
-  const words = startOf(lab.config.swarmdBin).map(quote).join(" ");
-  await writeFile(join(dir, "swarmd"), `#!/bin/sh\nexec ${words} "$@"\n`, { mode: 0o755 });
+  const bin = quote(lab.config.swarmdBin);
+  const line = SCRIPT.test(lab.config.swarmdBin)
+    ? startLine(quote(process.execPath), bin)
+    : `exec ${bin} "$@"`;
+  await writeFile(join(dir, "swarmd"), `#!/bin/sh\n${line}\n`, { mode: 0o755 });
 }
 
 function quote(word: string): string {
