@@ -100,14 +100,22 @@ export class FileImages {
   }
 
   async names(signal: AbortSignal): Promise<readonly string[]> {
+    return (await this.#records(signal)).map(({ image }) => nameOnNode(image));
+  }
+
+  async totalBytes(signal: AbortSignal): Promise<number> {
+    return (await this.#records(signal)).reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  async #records(signal: AbortSignal): Promise<readonly ImageRecord[]> {
     const folder = await this.#findFolder(signal);
     if (folder === null) return [];
-    const names: string[] = [];
+    const records: ImageRecord[] = [];
     for (const key of (await orMissing(readdir(folder))) ?? []) {
       const record = await recordIn(join(folder, key));
-      if (record !== null) names.push(nameOnNode(record.image));
+      if (record !== null) records.push(record);
     }
-    return names;
+    return records;
   }
 
   /** Stores the image durably. Returns false, with the archive unread, if only the Engine can keep it. */

@@ -5,6 +5,7 @@ import { MS_PER_HOUR, MS_PER_MINUTE } from "../../base/units.ts";
 import type { DockerEngine } from "../../engine/docker-engine.ts";
 import type { EngineVolume } from "../../engine/volumes.ts";
 import { isShadowCopy } from "../../features/backups/host/shadow-copies.ts";
+import type { FileImages } from "../../images/file-images.ts";
 import { replacedVolumeOf } from "../../model/project-files/fill-plan.ts";
 import { type Disk, isUnderPressure } from "../../model/state/disk.ts";
 import { type DiskHolder, VOLUMES_NAMED_MAX } from "../../model/state/disk-holders.ts";
@@ -30,6 +31,7 @@ interface EngineUsage {
 
 export interface DiskSurveyDeps {
   readonly engine: Pick<DockerEngine, "docker">;
+  readonly files: Pick<FileImages, "totalBytes">;
   readonly onChange: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -65,14 +67,15 @@ export class DiskSurvey {
   }
 
   async #survey(disk: Disk): Promise<void> {
-    const { engine, onChange, clock, logger } = this.#deps;
+    const { engine, files, onChange, clock, logger } = this.#deps;
     const startMs = clock.monoMs();
     // No other survey starts until this one has ended.
     this.#nextSurveyAtMs = Number.POSITIVE_INFINITY;
     try {
-      this.#holders = holdersIn(
-        await engine.docker(new AbortController().signal, SURVEY_TIMEOUT_MS).df(),
-      );
+      const { signal } = new AbortController();
+      const usage: EngineUsage = await engine.docker(signal, SURVEY_TIMEOUT_MS).df();
+      const LayersSize = (usage.LayersSize ?? 0) + (await files.totalBytes(signal));
+      this.#holders = holdersIn({ ...usage, LayersSize });
       this.#surveyed = disk;
       onChange();
     } catch (error) {

@@ -38,7 +38,7 @@ export class NodeDisk {
   constructor(dataDir: string, deps: NodeDiskDeps) {
     this.#dataDir = dataDir;
     this.#deps = deps;
-    this.#survey = new DiskSurvey(deps);
+    this.#survey = new DiskSurvey({ ...deps, files: deps.images.files });
     const dir = workerDirOf(dataDir);
     const onRemoved = async (name: string, signal: AbortSignal): Promise<void> => {
       // An image with this tag holds the files of a project, whose unpacked copy can now go too.

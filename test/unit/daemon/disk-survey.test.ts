@@ -24,7 +24,7 @@ t.test("the problem of a full disk names what holds the space, and how to free i
     UsageData: { Size: size * GIB },
   });
   fake.json("GET /system/df", {
-    LayersSize: 7 * GIB,
+    LayersSize: 6 * GIB,
     Images: [{ Size: 5 * GIB, SharedSize: GIB, Containers: 0 }],
     BuildCache: [{ Size: 5 * GIB, Shared: false }],
     Volumes: [
@@ -41,7 +41,14 @@ t.test("the problem of a full disk names what holds the space, and how to free i
     new MemoryStore(),
   ];
   const engine = new DockerEngine({ socketPath: fake.socketPath }, { clock });
-  const survey = new DiskSurvey({ engine, clock, logger: silentLogger, onChange: done.resolve });
+  const files = { totalBytes: async () => GIB };
+  const survey = new DiskSurvey({
+    engine,
+    files,
+    clock,
+    logger: silentLogger,
+    onChange: done.resolve,
+  });
   const disk = { totalBytes: 100 * GIB, freeBytes: 10 * GIB, totalInodes: 0, freeInodes: 0 };
   survey.holdersOf(disk);
   await done.promise;
