@@ -193,6 +193,9 @@ function commonLines(dir: string, maxConnections: number, idleTime: string): rea
     ...since26("  close-spread-time infinite"),
     // Sessions resume from HAProxy's cache. That takes less CPU than tickets, whose key would never change.
     "  ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets",
+    // The order of most browsers. OpenSSL's begins with SHA-384, which makes each handshake slower.
+    "  ssl-default-bind-ciphersuites " +
+      "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256",
     ...LOG_SECTION,
     "defaults",
     "  mode http",
