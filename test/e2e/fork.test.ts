@@ -139,7 +139,7 @@ curl -s --retry 20 --retry-delay 1 --retry-all-errors http://127.0.0.1:9000/orde
     );
     t.notMatch(await sh(lists.join("; ")), "shop-test");
     t.notMatch(await m1.docker(["volume", "ls"]), "shop-test");
-    await t.rejects(sh("swarmd compose -p shop-test up"), /shop-test was a fork of shop/);
+    await t.rejects(sh("swarmd compose -p shop-test up", dir), /shop-test was a fork of shop/);
     t.match(await sh("swarmd stack rm shop-test"), "no longer the name of a fork");
     t.equal(await sh(`curl -s http://127.0.0.1:8080/orders`), "first\nsecond\nthird\n");
   });
