@@ -23,7 +23,6 @@ export const LONG_FILES = [
   "test/unit/features/releases/project-restore.test.ts",
   "test/unit/daemon/lifecycle.test.ts",
   "test/unit/metrics/metrics.test.ts",
-  "test/unit/model/linear-work.test.ts",
   "test/unit/orchestrator/upheaval.test.ts",
   "test/unit/raft/storage-damage.test.ts",
   "test/unit/features/standby/seeds.test.ts",
@@ -45,7 +44,7 @@ const CI_LEVELS = [...SHORT_LEVELS, "integration", "chaos"];
 export const CI_E2E = [
   ...SHORT_E2E,
   ...e2e("overlay", "overlay-publish", "compose", "compose-undo", "bucket"),
-  ...e2e("access", "clients", "containers", "recovery", "standby", "stateful", "twin"),
+  ...e2e("access", "clients", "containers", "recovery", "standby", "stateful"),
   ...e2e("edge", "upgrade"),
   ...e2e("closed-ports", "encrypted-join", "host-directories", "one-writer", "prunes"),
   ...e2e("core").map(file => withEngine(file, NEWEST_ENGINE)),

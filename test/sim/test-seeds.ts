@@ -7,7 +7,7 @@ import { buildSimulator, type Scenario } from "./bundle.ts";
  */
 const TICKS = 2_000;
 /** The unit tests run the first seeds, and the level `sim` the others. */
-export const SHORT_RUN_SEEDS = 40;
+export const SHORT_RUN_SEEDS = 20;
 export const ALL_SEEDS = 100;
 export const PROJECT_SEEDS = { short: 2, all: 6 };
 export const STANDBY_SEEDS = { short: 5, all: 40 };

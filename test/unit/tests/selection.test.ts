@@ -46,6 +46,7 @@ t.test("--all runs everything but the virtual machines, and --only whole levels"
       "interruptions",
       "last-backup",
       "leak-mutant",
+      "linear-work",
       "more-seeds",
       "mutants",
       "outcome-table",

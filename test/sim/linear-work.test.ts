@@ -1,10 +1,10 @@
 import t from "tap";
-import type { Person } from "../../../src/model/access/person.ts";
-import { readService } from "../../../src/model/service/read-service.ts";
-import { EDGE_ID } from "../../../src/model/state/edge.ts";
-import { refused } from "../../support/control-calls.ts";
-import { NO_TIMEOUT } from "../../support/eventually.ts";
-import { largestAccepted, type WorkByPart, workOf } from "../../support/leader-work.ts";
+import type { Person } from "../../src/model/access/person.ts";
+import { readService } from "../../src/model/service/read-service.ts";
+import { EDGE_ID } from "../../src/model/state/edge.ts";
+import { refused } from "../support/control-calls.ts";
+import { NO_TIMEOUT } from "../support/eventually.ts";
+import { largestAccepted, type WorkByPart, workOf } from "../support/leader-work.ts";
 import {
   KEPT_VOLUMES,
   type ListRequest,
@@ -13,9 +13,9 @@ import {
   SHARED_AND_OWN_VOLUMES,
   STATEFUL_VOLUMES,
   specsOf,
-} from "../../support/long-lists.ts";
-import { ProjectCluster, projectSpec } from "../../support/project-cluster.ts";
-import { countSteps, stepsSoFar } from "../../support/work-counter.ts";
+} from "../support/long-lists.ts";
+import { ProjectCluster, projectSpec } from "../support/project-cluster.ts";
+import { countSteps, stepsSoFar } from "../support/work-counter.ts";
 
 /**
  * No request may stop the managers (docs/design/planning.md). Each part of the leader does at most ten
