@@ -10,7 +10,7 @@ import { lockDataDir } from "./disk/data-dir.ts";
 import { nodeFileOf } from "./disk/folders.ts";
 import { RunningSettings } from "./running-settings.ts";
 
-/** Exit codes of the daemon (docs/operate/operations.md). */
+/** Exit codes of the daemon (docs/reference/daemon.md). */
 const EXIT = {
   /** Stopped by SIGTERM or SIGINT. */
   ok: 0,

@@ -28,7 +28,7 @@ export interface DeliveryFailure {
   readonly message: string;
 }
 
-/** Where notifications go (docs/operate/notifications.md). The id is its name. */
+/** Where notifications go (docs/operate/monitoring.md). The id is its name. */
 export interface Receiver extends RowMeta {
   /** Both URLs are secrets: they never leave the managers. One of them may be empty. */
   readonly url: string;

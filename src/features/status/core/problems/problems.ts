@@ -58,7 +58,7 @@ function rankOf(problem: Problem): number {
   return isOutage(problem) ? -1 : LEVELS.indexOf(problem.level);
 }
 
-/** All that needs attention in the cluster, the most urgent first (docs/operate/notifications.md). */
+/** All that needs attention in the cluster, the most urgent first (docs/reference/problems.md). */
 export function problemsOf(view: StateView, facts: ProblemFacts): readonly Problem[] {
   const { nowMs, backups, certificates } = facts;
   // Suggests no restore for a volume whose standby is up, because the standby has newer data.
