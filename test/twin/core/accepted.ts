@@ -47,7 +47,7 @@ function withholdsEdit({ compose, swarmd, output }: Played): boolean {
 const RELEASES: readonly Accepted[] = [
   {
     difference:
-      "`up` and `run` [refuse](../deploy/compose.md#what-up-refuses) other compose files or env files than those of the current release, unless the command names them.",
+      "`up` and `run` [refuse](compose-file.md#refused-changes) other compose files or env files than those of the current release, unless the command names them.",
     reason: "An override file or a `.env` for development would reconfigure production.",
     endsHistory: true,
     covers: e => isRefusal(e, /was deployed with[\s\S]*To change them/),
@@ -248,7 +248,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "In a writable mount, `up` refuses a new file that git ignores, and changes in a directory that git ignores, until you [list it as code or data](../deploy/compose-files.md#later-deployments). Usual build output such as `dist` counts as code without that. Another directory counts as data once a container has written to it.",
+      "In a writable mount, `up` refuses a new file that git ignores, and changes in a directory that git ignores, until you [list it as code or data](compose-file.md#x-swarmd). Usual build output such as `dist` counts as code without that. Another directory counts as data once a container has written to it.",
     reason: "Either guess could be harmful: old code would stay, or data would be overwritten.",
     endsHistory: true,
     covers: e => isRefusal(e, /x-swarmd: \{code: \["\.\/src\/core"/),
@@ -262,7 +262,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "The files of a mounted path have [one owner](../deploy/compose-files.md#owners-and-modes), which swarmd chooses from the users of the services that write to it. If their users differ, the plan says how to let all of them write.",
+      "The files of a mounted path have [one owner](compose-file.md#owners-and-modes), which swarmd chooses from the users of the services that write to it. If their users differ, the plan says how to let all of them write.",
     reason: "The users of your machine do not exist on the hosts.",
     // Lost access shows in the facts "file" and "writable". Root lacks it only on a read-only mount.
     covers: ({ source, kind, compose, swarmd, step, subject }) =>
@@ -338,9 +338,9 @@ const DATA: readonly Accepted[] = [
   },
   {
     difference:
-      "Suppose one service mounts `./data`, and another `./data/sub`, which your project lacks. The first service may see an empty `sub` before the second has started. If no service can write to `sub`, the first may not see it at all.",
+      "An empty directory can appear at another time. For example, `web` mounts `./data`, `worker` mounts `./data/sub`, and your project has no `sub`. Then `web` may see an empty `sub` even before `worker` has started. If all mounts of `sub` are read-only, `web` may never see it.",
     reason:
-      "`docker compose` creates it in your project when a container starts, and swarmd does not write there.",
+      "`docker compose` creates the missing directory in your project when `worker` starts. swarmd does not write to your project.",
     covers: ({ kind, compose, swarmd, source, name, subject, step, steps }) =>
       kind === "file" &&
       source.startsWith(".") &&
@@ -352,7 +352,7 @@ const DATA: readonly Accepted[] = [
   },
   {
     difference:
-      "A replica keeps its anonymous volumes after `down`, a scale-down or a prune of its container, and `run` shares those of the first replica. So files that an earlier image has put there, such as `node_modules`, stay too. `run` says so, and `up` does when the image changes. `down` prints the command that removes them. `run` also shares a mount that the replica has kept after you removed its source from the file.",
+      "A replica keeps its anonymous volumes after `down`, a scale-down or a prune of its container. So a volume such as `/app/node_modules` keeps the files of an earlier image, and `up` says so when the image changes. `down` prints the command that removes these volumes. `run` uses the anonymous volumes of the first replica, and says so. If you have shortened `db:/data` to `/data` and the replica has kept the volume `db`, `run` uses that volume too.",
     reason: "A database without a named volume would otherwise start empty.",
     covers: e => {
       const { kind, source, compose, swarmd, name, service, steps } = e;
