@@ -123,14 +123,37 @@ function settings(): string {
   return intro + table(["flag", "variable", "meaning", "default"], rows);
 }
 
+/** The headings of labels.md. A label belongs to the one that has its first word after `swarmd.`. */
+const LABEL_SUBJECTS: Readonly<Record<string, readonly string[]>> = {
+  Sites: ["host", "assets"],
+  Data: ["data", "failover", "stateful", "start"],
+  Backups: ["backup"],
+  "Start order and schedules": ["after", "cron"],
+  "Updates and restarts": ["update", "restart"],
+  Checks: ["startup", "ready", "live", "CHECK"],
+  "Placement and scaling": ["placement", "near", "apart", "with", "scale"],
+  "Ports and addresses": ["publish", "network"],
+  "Devices and host access": ["device", "gpus", "privileged", "ipc", "pid", "security-opt"],
+  "Other options of containers": ["shm-size", "tmpfs", "cgroup-parent", "runtime"],
+  "Labels that only swarmd sets": ["compose", "fork", "internal", "run"],
+};
+
 function labels(): string {
-  const rows = LABEL_ROWS.map(({ key, allowed, effect }) => [
-    code(key),
-    text(allowed),
-    text(effect),
-  ]);
-  const intro = "NETWORK is the full name of a network, CHECK one of startup, ready and live.\n\n";
-  return intro + table(["label", "value", "effect"], rows);
+  const intro = "NETWORK is the full name of a network, CHECK one of startup, ready and live.\n";
+  const groups = Map.groupBy(LABEL_ROWS, ({ key }) => subjectOf(key));
+  const sections = Object.keys(LABEL_SUBJECTS).map(subject => {
+    const rows = groups.get(subject) ?? [];
+    const cells = rows.map(({ key, allowed, effect }) => [code(key), text(allowed), text(effect)]);
+    return `## ${subject}\n\n${table(["label", "value", "effect"], cells)}`;
+  });
+  return [intro, ...sections].join("\n");
+}
+
+function subjectOf(key: string): string {
+  const [, word = ""] = key.split(".");
+  const [subject] = Object.entries(LABEL_SUBJECTS).find(([, words]) => words.includes(word)) ?? [];
+  if (subject === undefined) throw new Error(`${key} has no heading in LABEL_SUBJECTS`);
+  return subject;
 }
 
 function metrics(families: readonly Family[]): string {

@@ -41,7 +41,8 @@ export const DATA: ServiceOption<DataRule> = {
       effect:
         "Tasks run only on the node that has their local volumes, and wait for it (keep) or fail " +
         "over to a copy on another node (standby). Or they run anywhere (disposable). Default: keep " +
-        "for a service with one replica. Several replicas only prefer their nodes.",
+        "in a compose project, and for any service with one replica. Otherwise, replicas only prefer " +
+        "their nodes.",
     },
   ],
   read: ruleIn,
