@@ -6,6 +6,7 @@ import { volumeNames } from "../service/local-volumes.ts";
 import { filesOf } from "../service/options/project-files.ts";
 import { readService } from "../service/read-service.ts";
 import { stackOf, unscoped } from "../state/stack-names.ts";
+import { isInside } from "../text/clean-path.ts";
 import type { Specs } from "./specs.ts";
 
 /** Finds the mounts by which a deployment takes services away from their data. It reads only specs. */
@@ -127,9 +128,13 @@ export function databasesInContainers({
   after,
 }: Specs): readonly { readonly service: string; readonly directory: string }[] {
   return after.flatMap(spec => {
-    const { name: service, data, oneOff } = readService(spec);
+    const { name: service, data, oneOff, mounts } = readService(spec);
     const directory = unmountedDirectory(spec);
-    if (directory === undefined || data !== "keep" || oneOff !== null) return [];
+    if (directory === undefined || data === "disposable" || oneOff !== null) return [];
+    // Without the label, a mount must show that the database is meant to last. A bind may have only scripts.
+    const isForData = ({ Type = "volume", Source, Target = "", ReadOnly }: Mount): boolean =>
+      Boolean(Source) && !ReadOnly && (Type === "volume" || isInside(Target, directory));
+    if (data !== "keep" && !mounts.some(isForData)) return [];
     const old = before.find(({ Name }) => Name === service) ?? {};
     return unmountedDirectory(old) === directory ? [] : { service, directory };
   });

@@ -76,7 +76,8 @@ export const harmsOfServices = table<ServiceFacts>(
   row("database-in-container", {
     test: databasesInContainers,
     message: ({ service, directory }) =>
-      `${service} would lose its database with each new container, because no volume contains ${directory}`,
+      `${service} would lose its database with each new container, ` +
+      `because no volume is mounted at ${directory}`,
     consent: ({ service }) =>
       `Mount a volume there. If that is intended, give ${service} the label ${DATA_LABEL}=disposable`,
   }),

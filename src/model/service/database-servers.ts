@@ -123,15 +123,25 @@ function chosenDirectory(
 }
 
 /**
- * The data directory that the service's command or a variable chooses, if the service has mounts but none
- * of them contains it. The database then ends up in the container, and not in a volume.
+ * The server's data directory, if that is known, and the service has mounts but none of them holds it. The
+ * database then ends up in the container, or in a volume that only this container has.
  */
 export function unmountedDirectory(spec: ServiceSpec): string | undefined {
   if (!hasMounts(spec)) return undefined;
   const service = readService(spec);
-  const path = chosenDirectory(service, serverOf(service));
+  const server = serverOf(service);
+  // A compose project keeps the VOLUMEs of its images.
+  const ofImage =
+    !service.isCompose && server?.ownVolume?.image.test(service.image)
+      ? server.ownVolume.path
+      : undefined;
+  const path = chosenDirectory(service, server) ?? ofImage;
   if (path === undefined) return undefined;
-  const isMounted = service.mounts.some(({ Target = "" }) => contains(Target, path));
+  const isHidden = (target: string): boolean =>
+    ofImage !== undefined && contains(ofImage, path) && !contains(ofImage, target);
+  const isMounted = service.mounts.some(
+    ({ Target = "" }) => contains(Target, path) && !isHidden(Target),
+  );
   return isMounted ? undefined : path;
 }
 

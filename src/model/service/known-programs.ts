@@ -16,6 +16,11 @@ export interface DatabaseServer {
   readonly image: RegExp;
   /** Where these images keep the data. */
   readonly directories: readonly string[];
+  /**
+   * Images whose VOLUME is their data directory, and hides a mount above it. Users easily miss it, because
+   * other versions of the image have another one.
+   */
+  readonly ownVolume?: { readonly image: RegExp; readonly path: string };
   /** The mount targets that no other program uses. */
   readonly ownTargets: RegExp;
   /** Matches the flag that sets another data directory. */
@@ -108,6 +113,10 @@ export const KNOWN_PROGRAMS: readonly KnownProgram[] = [
       program: /^(?:postgres|postmaster)$/,
       image: /^(?:postgres|postgresql|postgis|pgvector|timescaledb)$/,
       directories: ["/var/lib/postgresql", "/bitnami/postgresql"],
+      ownVolume: {
+        image: /^(?:docker\.io\/)?(?:library\/)?postgres:(?:9|1[0-7])\b/,
+        path: "/var/lib/postgresql/data",
+      },
       // Matches only data directories: other paths below PostgreSQL's home hold archives and keys.
       ownTargets:
         /^\/(?:var\/lib\/postgresql(?:\/data|\/\d+(?:\/\w+)?)?|bitnami\/postgresql(?:\/data)?)\/?$/,

@@ -154,7 +154,7 @@ export function unmountedDataProblems(view: StateView): readonly Problem[] {
       kind: "data",
       level: "urgent",
       text: `${spec.Name} loses its database with each restart`,
-      detail: `no volume contains ${directory}: dump the database, and then mount a volume there`,
+      detail: `no volume is mounted at ${directory}: dump the database, and then mount one there`,
       command: `swarmd service inspect --pretty ${spec.Name}`,
       link: "#/storage",
       owner: spec.Name,

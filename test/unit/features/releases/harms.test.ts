@@ -1,5 +1,6 @@
 import t from "tap";
 import { openNetworkProblems } from "../../../../src/features/releases/core/open-networks.ts";
+import { unmountedDataProblems } from "../../../../src/features/volumes/core/problems.ts";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
 import type { NodeQuestion } from "../../../../src/model/node/questions.ts";
 import { withMounts } from "../../../../src/model/service/edit-spec.ts";
@@ -125,6 +126,44 @@ t.test("a database does not newly get a directory outside its volumes", async t 
   t.strictSame(await shop.harms({}, postgres("/data/16")), []);
   await shop.up({}, { ...postgres("/other"), Consents: ["database-in-container"] });
   t.strictSame(await shop.pass().harms({}, postgres("/other")), [], "as it is deployed");
+});
+
+t.test("a stack's database does not newly get a volume that misses its directory", async t => {
+  const DATA = "/var/lib/postgresql/data";
+  const stack = (Image: string, targets: readonly string[], ...Env: string[]): StackRequest => {
+    const Mounts = targets.map(
+      (Target, i) => ({ Type: "volume", Source: `shop_db${i}`, Target }) as const,
+    );
+    const Labels = { "com.docker.stack.namespace": "shop" };
+    const TaskTemplate = { ContainerSpec: { Image, Env, Mounts } };
+    return { Services: [{ Name: "shop_db", Labels, TaskTemplate }] };
+  };
+  const above = stack("postgres:17-alpine", ["/var/lib/postgresql"]);
+  const shop = new Shop();
+  for (const request of [
+    above,
+    stack("docker.io/library/postgres:9.6", ["/var/lib/postgres/data"]),
+    stack("postgres:17", ["/var/lib/postgresql"], `PGDATA=${DATA}/17`),
+    stack("postgres:18", ["/data"], "PGDATA=/other"),
+  ])
+    t.strictSame(await shop.harms({}, request), ["database-in-container"]);
+  for (const request of [
+    stack("postgres:17", [`${DATA}/`]),
+    stack("postgres:17", ["/var/lib/postgresql", DATA]),
+    stack("postgres:17", [`${DATA}/17`], `PGDATA=${DATA}/17`),
+    stack("postgres:17", ["/var/lib/postgresql"], "PGDATA=/var/lib/postgresql/17"),
+    stack("postgres:17", []),
+    stack("postgres:18", ["/var/lib/postgresql"]),
+    stack("example/postgres:17", ["/pgdata"]),
+  ])
+    t.strictSame(await shop.harms({}, request), []);
+  await shop.up({}, { ...above, Consents: ["database-in-container"] });
+  const again: StackRequest = { ...above, Consents: ["foreign-stack"] };
+  t.strictSame(await shop.pass().harms({}, again), [], "as it is deployed");
+  t.strictSame(
+    unmountedDataProblems(shop.store.view).map(({ text }) => text),
+    ["shop_db loses its database with each restart"],
+  );
 });
 
 t.test("the record of the files follows the services", async t => {
