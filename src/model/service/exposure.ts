@@ -18,18 +18,20 @@ import { completePort, isHostPort, type ServicePort } from "./service-port.ts";
 
 /**
  * Finds what a spec exposes although nobody has asked for it. A *private* port is one that files publish for
- * development: that of a database, or the one behind the service's host name.
+ * development: that of a database, a broker or a debugger, or the one behind the service's host name.
  */
 
 /** What listens at a private port, such as "PostgreSQL". Null for other ports. */
 export function privateUse(service: ServiceSettings, port: PortConfig): string | null {
   const { TargetPort, Protocol } = completePort(port);
-  const database =
-    KNOWN_PROGRAMS.find(({ port }) => port === TargetPort) ?? movedDatabase(service, TargetPort);
+  const program =
+    KNOWN_PROGRAMS.find(
+      ({ port, privatePorts }) => port === TargetPort || privatePorts?.includes(TargetPort),
+    ) ?? movedDatabase(service, TargetPort);
   const route = service.hostRoutes.find(
     ({ target }) => target === TargetPort && Protocol === "tcp",
   );
-  return database?.name ?? route?.host ?? null;
+  return program?.name ?? route?.host ?? null;
 }
 
 /** The service's database server, if its command or a variable names the port, as `-p 5433` does. */

@@ -48,6 +48,11 @@ export interface KnownProgram {
   readonly launcher?: RegExp;
   /** The port of a database. Without an address, it is published only at 127.0.0.1. */
   readonly port?: number;
+  /**
+   * Other ports that are published only at 127.0.0.1, because the program has no password or a well-known
+   * one. Numbers that public programs use too are left out.
+   */
+  readonly privatePorts?: readonly number[];
   /** A directory with this entry belongs to a database server, and is not sent with a project. */
   readonly marker?: string;
   /**
@@ -207,14 +212,15 @@ export const KNOWN_PROGRAMS: readonly KnownProgram[] = [
     servedFolders: ["public", "static", "staticfiles", "media", "uploads"],
   },
 
-  { name: "Beanstalkd", brokerPort: 11300 },
-  { name: "Kafka", brokerPort: 9092 },
+  { name: "Beanstalkd", brokerPort: 11300, privatePorts: [11300] },
+  { name: "Kafka", brokerPort: 9092, privatePorts: [9092] },
   { name: "MQTT", brokerPort: 1883 },
-  { name: "NATS", brokerPort: 4222 },
-  { name: "RabbitMQ", brokerPort: 5672 },
-  { name: "ZooKeeper", brokerPort: 2181 },
+  { name: "NATS", brokerPort: 4222, privatePorts: [4222] },
+  { name: "RabbitMQ", brokerPort: 5672, privatePorts: [5672, 15672] },
+  { name: "ZooKeeper", brokerPort: 2181, privatePorts: [2181] },
 
   { name: "debuggers of Go, Java, Python and Node.js", diagnosticPorts: [2345, 5005, 5678, 9229] },
+  { name: "the debugger of Node.js", privatePorts: [9229] },
   { name: "Go's profiler", diagnosticPorts: [6060] },
   { name: "exporters of metrics", diagnosticPorts: [9100, 9394, 9464] },
 

@@ -97,6 +97,12 @@ t.test("only a new private port without an address is bound to 127.0.0.1", async
   const moved = { PublishedPort: 5433, TargetPort: 5433 };
   const cases: readonly (readonly [string, ServiceSpec, readonly string[]])[] = [
     ["a database", app([DB, other]), ["127.0.0.1", "*"]],
+    [
+      "a broker, its console and a debugger",
+      app([5672, 15672, 9092, 9229].map(TargetPort => ({ TargetPort }))),
+      Array(4).fill("127.0.0.1"),
+    ],
+    ["a broker for devices", app([{ TargetPort: 1883 }]), ["*"]],
     ["a host port", app([{ ...DB, PublishMode: "host" }]), ["127.0.0.1"]],
     ["no number", app([{ TargetPort: 5432 }, { TargetPort: 22 }]), ["127.0.0.1", "*"]],
     ["a site", app([WEB, other], SITE), ["127.0.0.1", "*"]],
@@ -276,4 +282,12 @@ t.test("only labels that release 0.8 cannot read wait for upgraded managers", as
     { "swarmd.internal": "true" },
   ];
   t.strictSame(labels.map(waits), [false, true, true]);
+});
+
+t.test("a broker's port that an earlier release has opened stays open", async t => {
+  const [shop, spec] = [await Shop.open(), app([{ PublishedPort: 5672, TargetPort: 5672 }])];
+  await shop.inherit(spec);
+  t.equal((await shop.deploy(spec)).release, 0);
+  t.strictSame(shop.reach, ["*"]);
+  t.match(shop.problems.join(), /port 5672 \(RabbitMQ\) on every address/);
 });
