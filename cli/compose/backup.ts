@@ -89,12 +89,8 @@ async function backUp(
         .own("POST /swarmd/v1/stacks/{name}/backups", { params, query: { claim } });
     isRequested = true;
     const data = await context.client().own("GET /swarmd/v1/stacks/{name}/data", { params });
-    const { volumes, oldDumps } = data;
-    const open = volumes.filter(volume => !isEnough(volume));
-    if (open.length === 0) {
-      for (const service of oldDumps) context.warn(`warning: ${oldDumpText(service)}`);
-      return data;
-    }
+    const open = data.volumes.filter(volume => !isEnough(volume));
+    if (open.length === 0) return data;
     return new Pending(
       open.some(({ state }) => state === "waiting")
         ? `an earlier backup, a check or a move of the volumes of ${name} must end${hint}`
@@ -109,7 +105,11 @@ function failureLines(volumes: readonly ProjectVolume[]): readonly string[] {
 
 /** Throws unless the backup has all data of the project that needs one. */
 function checkComplete(name: string, data: ProjectData): void {
-  const lines = [...failureLines(data.volumes), ...unsavedLines(data.unsaved)];
+  const lines = [
+    ...failureLines(data.volumes),
+    ...unsavedLines(data.unsaved),
+    ...data.oldDumps.map(service => `${oldDumpText(service)}. Start it, and back up again`),
+  ];
   if (lines.length > 0) throw new CliError(lines.join("\n"));
   if (data.volumes.length === 0)
     throw new CliError(`${name} has no volume that is backed up any more`);
@@ -147,7 +147,8 @@ async function copyData(
     afterwards: "",
     claim: true,
   });
-  const { volumes, unsaved } = data;
+  const { volumes, unsaved, oldDumps } = data;
+  for (const service of oldDumps) context.warn(`warning: ${oldDumpText(service)}`);
   // A directory that has had backups fails like a volume. Data that never had one does not stop releases.
   const lapsed = unsaved.filter(({ hadBackups }) => hadBackups);
   const failures = [...failureLines(volumes), ...unsavedLines(lapsed)];

@@ -1,6 +1,6 @@
 import t, { type Test } from "tap";
 import { ApiError } from "../../../cli/client.ts";
-import { afterBackup, warnOfLostBackup } from "../../../cli/compose/backup.ts";
+import { afterBackup, backup, warnOfLostBackup } from "../../../cli/compose/backup.ts";
 import { NO_DATA } from "../../support/cli-answers.ts";
 import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
 
@@ -85,4 +85,23 @@ t.test("a directory stops a release only if it has had backups", async t => {
     });
     t.match(ran, expected);
   }
+});
+
+t.test("a backup with an old dump is no success", async t => {
+  const copy = { moment: 7, atMs: 7, isTogether: true };
+  const volumes = [volume({ name: "shop_dump", copy, last: { bytes: 1, pauseMs: 0 } })];
+  const backUp = async (oldDumps: readonly string[]) => {
+    const { socket } = await fakeDaemon(t, {
+      "POST /swarmd/v1/stacks/shop/backups": [],
+      "GET /swarmd/v1/stacks/shop/data": { ...NO_DATA, volumes, oldDumps },
+    });
+    const flags = { file: [], envFile: [], profile: [], projectName: "shop" };
+    return runProgram(socket, ["backup"], (program, context) => {
+      program.command("backup").action(() => backup(context, flags, {}));
+    });
+  };
+  t.match(await backUp([]), { error: null, out: /shop is backed up/ });
+  const { out, err, error } = await backUp(["shop_db"]);
+  t.match(error, { exitCode: 1, message: /shop_db does not run.* previous dump.*Start it/ });
+  t.notMatch(out + err, /shop is backed up|warning/);
 });
