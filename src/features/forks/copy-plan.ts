@@ -6,17 +6,20 @@ import { whyEscapes } from "../../model/forks/escapes.ts";
 import { existingFork, forkedVolumeName } from "../../model/forks/fork.ts";
 import { type ForkNames, isVolumeOfFork } from "../../model/forks/own-volumes.ts";
 import type { MeasuredVolume, VolumeReport } from "../../model/node/volume-work.ts";
+import { databaseDirectories } from "../../model/service/database-servers.ts";
 import { hostPathOf } from "../../model/service/host-paths.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Fork, ForkedVolume } from "../../model/state/fork-rows.ts";
 import type { Release } from "../../model/state/release-rows.ts";
 import { currentOf, releasesOf } from "../../model/state/releases.ts";
+import { unscoped } from "../../model/state/stack-names.ts";
 import type { StateView } from "../../model/state/view.ts";
-import { isInside } from "../../model/text/clean-path.ts";
+import { cleanPath, isInside } from "../../model/text/clean-path.ts";
 import { composeCommand } from "../../model/text/compose-commands.ts";
 import { awaitsRestore, backupOf } from "../../model/volumes/backups.ts";
 import {
   directoriesWrittenBy,
+  directoryName,
   isDirectory,
   readDirectory,
 } from "../../model/volumes/directories.ts";
@@ -43,6 +46,7 @@ export interface CopyRequest {
   /** Empty: the node with most of the data. */
   readonly node: string;
   readonly isFromBucket: boolean;
+  readonly isRehearsal?: boolean;
 }
 
 export interface CopyPlan extends Pick<Fork, "release" | "nodeId" | "dataAtMs" | "volumes"> {
@@ -50,7 +54,11 @@ export interface CopyPlan extends Pick<Fork, "release" | "nodeId" | "dataAtMs" |
 }
 
 type Reports = ReadonlyMap<string, VolumeReport>;
-type Data = Pick<CopyPlan, "volumes" | "notes">;
+
+interface Data extends Pick<CopyPlan, "volumes"> {
+  /** The volumes and directories that start empty although production has them, each with the reason. */
+  readonly empty: ReadonlyMap<string, string>;
+}
 
 /** Throws if the fork cannot be made, would take a volume that is not its own, or does not fit. */
 export async function planCopy(ctx: OperationContext, request: CopyRequest): Promise<CopyPlan> {
@@ -73,9 +81,11 @@ export async function planCopy(ctx: OperationContext, request: CopyRequest): Pro
   );
   const reports = answered(new Map((await Promise.all(asking)).flatMap(report => [...report])));
   checkNamesAreFree(view, fork, targets, reports);
-  const { volumes, notes } = backup
+  const { volumes, empty } = backup
     ? backedUpData(names, backup.volumes)
     : presentData(view, names, reports);
+  if (request.isRehearsal) checkHasDatabases(of, specs, empty);
+  const notes = [...empty].map(([name, why]) => startsEmpty(name, why));
   const node = chooseNode(view, { of, node: request.node, specs, volumes });
   const roomNotes = await checkRoom(ctx, { fork, node, specs, volumes, reports });
   return {
@@ -101,7 +111,9 @@ function presentRelease(view: StateView, of: string): Release {
 async function chooseBackup(
   ctx: OperationContext,
   { of, atMs, isFromBucket }: CopyRequest,
-): Promise<Data & { readonly atMs: number; readonly release: Release }> {
+): Promise<
+  Pick<CopyPlan, "volumes" | "notes"> & { readonly atMs: number; readonly release: Release }
+> {
   const { backup, release } = await chooseWithRelease(ctx, of, atMs);
   const volumes = backup.volumes.map(({ name, bytes, id, length = 0 }) => {
     return { from: name, bytes, source: { snapshot: id, length } };
@@ -170,6 +182,25 @@ function startsEmpty(name: string, why: string): string {
   return `${what} is empty in the fork: ${why}.`;
 }
 
+/** A migration passes on an empty database, and a site may answer too. */
+function checkHasDatabases(of: string, specs: readonly NamedSpec[], empty: Data["empty"]): void {
+  for (const spec of specs) {
+    const { data, backup } = readService(spec);
+    // A database with a dump loads it at its first start.
+    if (data === "disposable" || backup.before !== null) continue;
+    for (const { mount } of databaseDirectories(spec).filter(({ isCertain }) => isCertain)) {
+      const path = hostPathOf(mount);
+      const name = path === null ? (mount.Source ?? "") : directoryName(of, cleanPath(path));
+      const why = empty.get(name);
+      if (why === undefined) continue;
+      refusePlainly(
+        `${startsEmpty(name, why)} A rehearsal proves nothing without the database of ` +
+          unscoped(of, spec.Name),
+      );
+    }
+  }
+}
+
 /** The names that are neither copied nor inside a directory that is. */
 function lacking(names: readonly string[], volumes: readonly ForkedVolume[]): readonly string[] {
   return names.filter(name => volumes.every(({ from }) => !isInside(from, name)));
@@ -177,8 +208,8 @@ function lacking(names: readonly string[], volumes: readonly ForkedVolume[]): re
 
 function backedUpData(names: readonly string[], all: readonly ForkedVolume[]): Data {
   const volumes = all.filter(({ from }) => names.includes(from));
-  const notes = lacking(names, volumes).map(name => startsEmpty(name, "the backup lacks it"));
-  return { volumes, notes };
+  const empty = new Map(lacking(names, volumes).map(name => [name, "the backup lacks it"]));
+  return { volumes, empty };
 }
 
 function presentData(view: StateView, names: readonly string[], reports: Reports): Data {
@@ -197,10 +228,8 @@ function presentData(view: StateView, names: readonly string[], reports: Reports
     else if (!isDirectory(name) || !found.isEmpty || found.size !== null)
       volumes.push({ from: name, bytes: bytesOf(view, found), source: { nodeId } });
   }
-  const notes = lacking([...obstacles.keys()], volumes).map(name =>
-    startsEmpty(name, obstacles.get(name) ?? ""),
-  );
-  return { volumes, notes };
+  const missing = lacking([...obstacles.keys()], volumes);
+  return { volumes, empty: new Map([...obstacles].filter(([name]) => missing.includes(name))) };
 }
 
 /** The copy that production uses. Null if there is none yet. Throws if its data cannot be had. */

@@ -63,7 +63,8 @@ export async function startFork(ctx: OperationContext, args: ForkArgs): Promise<
   checkProduction(view, of, isOfBackup);
   if (made !== undefined) checkRefresh(view, made);
   const node = request.Node ?? view.table("nodes").get(made?.nodeId ?? "")?.id ?? "";
-  const { notes, ...copy } = await planCopy(ctx, { of, name, atMs, node, isFromBucket: isCheck });
+  const use = { isFromBucket: isCheck, isRehearsal: settings.purpose === "rehearsal" };
+  const { notes, ...copy } = await planCopy(ctx, { of, name, atMs, node, ...use });
   const attempt = async (): Promise<ForkPlan> => {
     checkName(view, name, of);
     if (settings.host !== "") checkHostIsFree(view, name, settings.host);

@@ -107,6 +107,19 @@ t.test("what cannot be copied is named", async t => {
   ]);
 });
 
+t.test("a rehearsal does not run on an empty database", async t => {
+  const shop = await Shop.deployed({ ...SERVICES, db: { ...SERVICES["db"], image: "redis:7" } });
+  const obstacle = "it has options of its driver";
+  shop.has("n1/files", 0, { obstacle });
+  t.match((await shop.forked({ isRehearsal: true })).notes.join(), /files is empty/);
+  shop.has("n2/shop_db", 0, { obstacle });
+  await t.rejects(
+    shop.forked({ isRehearsal: true }),
+    /Volume shop_db is empty in the fork: it has options.* without the database of db/,
+  );
+  t.equal((await shop.forked()).notes.length, 2, "a lasting fork can be filled by hand");
+});
+
 t.test("a volume of the fork's name on any node must be its own", async t => {
   const shop = await Shop.deployed();
   await t.rejects(
