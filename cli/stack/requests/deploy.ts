@@ -117,9 +117,10 @@ class Deployment {
       for (const config of configs) await this.#putObject("config", config);
       const specs = await this.#specsOf(services);
       // Docker removes first, also if the new services then cannot be deployed.
-      await this.#prune(file, specs);
+      const left = await this.#prune(file, specs);
       const ids = await this.#deployServices(specs);
       await this.#record();
+      if (left.length > 0) throw composeError(left.join("\n"));
       return ids;
     } catch (error) {
       this.#tellDone();
@@ -288,18 +289,23 @@ class Deployment {
       .sort((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1));
   }
 
-  /** As in docker, an object that cannot be removed only causes a message. */
-  async #prune(file: ComposeFile, specs: ReadonlyMap<string, ApiObject>): Promise<void> {
-    const { api, out, warn } = this.#deps;
+  /** Returns why services were not removed. As in docker, that does not hold up the other changes. */
+  async #prune(
+    file: ComposeFile,
+    specs: ReadonlyMap<string, ApiObject>,
+  ): Promise<readonly string[]> {
+    const { api, out } = this.#deps;
+    const failures: string[] = [];
     this.#deps.interrupt?.throwIfAborted();
     for (const { ID, Spec } of await this.#orphans(file, specs)) {
       out(`Removing service ${Spec.Name}\n`);
       try {
         await api.remove(`/services/${ID}`);
       } catch (error) {
-        warn(`Failed to remove service ${ID}: ${errorMessage(error)}`);
+        failures.push(`failed to remove service ${Spec.Name}: ${errorMessage(error)}`);
       }
     }
+    return failures;
   }
 
   async #checkExternal(names: readonly string[]): Promise<void> {

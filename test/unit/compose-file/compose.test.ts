@@ -37,19 +37,20 @@ async function deploy(
   input: string,
   world: SwarmWorld = {},
   flags: readonly string[] = [],
-): Promise<{ readonly swarm: RecordingSwarm; readonly ran: Ran }> {
+) {
   const dir = folder(t);
   const swarm = new RecordingSwarm(dir, world);
   await swarm.listen();
   t.teardown(() => swarm.close());
-  const ran = await runProgram(
-    swarm.socket,
-    ["stack", "deploy", "-c", "-", ...flags, "st"],
-    (program, context) =>
-      addStackFileCommands(program.command("stack"), context, { environment: {}, cwd: dir }),
-    Buffer.from(input),
-  );
-  return { swarm, ran };
+  const again = (file: string, words: readonly string[]): Promise<Ran> =>
+    runProgram(
+      swarm.socket,
+      ["stack", "deploy", "-c", "-", ...words, "st"],
+      (program, context) =>
+        addStackFileCommands(program.command("stack"), context, { environment: {}, cwd: dir }),
+      Buffer.from(file),
+    );
+  return { swarm, ran: await again(input, flags), again };
 }
 
 async function config(t: Test, input: string): Promise<Ran> {
@@ -92,6 +93,18 @@ t.test("an invalid file changes nothing", async t => {
   t.equal(ran.error?.message, 'standard input: line 1: service b: undefined secret "none"');
   t.strictSame(swarm.requests, []);
 });
+
+t.test(
+  "a service that --prune cannot remove fails the command, after the other changes",
+  async t => {
+    const refused = { "DELETE /services/id-of-st_old": "not now" };
+    const { swarm, again } = await deploy(t, "services: {old: {image: a}}", { refused });
+    const { error } = await again("services: {web: {image: a}}", ["--prune"]);
+    t.match(error, { message: /failed to remove service st_old: .*not now/ });
+    const created = swarm.requests.filter(({ path }) => path === "/services/create");
+    t.match(created.at(-1)?.body, { Name: "st_web" });
+  },
+);
 
 t.test("keys that docker's command line loses are kept", async t => {
   const input = "services: {a: {image: a, oom_score_adj: -5, ulimits: {core: 0}}}";
