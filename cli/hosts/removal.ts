@@ -8,7 +8,12 @@ import { refuseTies, servicesTiedTo } from "../node/tied-services.ts";
 import { setRole, updateNode } from "../node/update.ts";
 import type { ApiInfo, ApiNode } from "../types.ts";
 import { moveAllVolumes } from "../volume/moves.ts";
-import { confirmDrain, deleteNode, refuseKeptData } from "../volume/node-volumes.ts";
+import {
+  confirmDrain,
+  confirmUnusedData,
+  deleteNode,
+  refuseKeptData,
+} from "../volume/node-volumes.ts";
 import { openApiPort } from "./api-port.ts";
 import { untilManager } from "./check.ts";
 import type { SeenCluster, SeenNode } from "./core/facts.ts";
@@ -89,7 +94,9 @@ async function prepareRemoval(
     // Some volumes cannot move.
     if (!isForced) await refuseKeptData(context, node.ID);
   }
-  await confirmDrain(context, node.ID, isForced || flags.yes === true);
+  const isConfirmed = isForced || flags.yes === true;
+  await confirmUnusedData(context, node.ID, isConfirmed);
+  await confirmDrain(context, node.ID, isConfirmed);
 }
 
 /**

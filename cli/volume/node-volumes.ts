@@ -29,6 +29,26 @@ export async function confirmDrain(
   if (behind.length > 0 && !isConfirmed) await confirm(context, "Leave the data behind?");
 }
 
+/**
+ * Asks before a host leaves with data that no service uses at the moment, as after `compose down`. Nothing
+ * else reminds the user of it before the server is deleted.
+ */
+export async function confirmUnusedData(
+  context: CliContext,
+  node: string,
+  isConfirmed: boolean,
+): Promise<void> {
+  const unused = (await volumesOn(context.client(), node)).filter(
+    ({ isLatest, data = "stateful" }) => isLatest && (data === "stateful" || data === "kept"),
+  );
+  if (unused.length === 0) return;
+  for (const { hostname, name, service } of unused)
+    context.warn(`${hostname} has volume ${name}, with the latest data of ${service}`);
+  if (isConfirmed) return;
+  context.warn("Add --move-data to take the data along");
+  await confirm(context, "Remove the host with that data?");
+}
+
 /** Throws if the host has data that services cannot run without. */
 export async function refuseKeptData(context: CliContext, node: string): Promise<void> {
   const kept = (await volumesOn(context.client(), node)).filter(tiesTasks);

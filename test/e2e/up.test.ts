@@ -257,7 +257,8 @@ t.test(
         code: 1,
         stderr: /only manager: add --promote/,
       });
-      const replaced = await swarmd("host", "rm", "--promote", last.name);
+      // The volume of the removed service may have moved to this host.
+      const replaced = await swarmd("host", "rm", "--promote", "--yes", last.name);
       t.match(replaced, { code: 0, stdout: /is a manager now.*has left the cluster/s });
       t.strictSame(await contextHosts(), [heir.addr]);
     });

@@ -4,6 +4,7 @@ import { addHostCommands } from "../../../../cli/commands/host.ts";
 import { addNodeCommands } from "../../../../cli/commands/node.ts";
 import { addVolumeCommands } from "../../../../cli/commands/volume.ts";
 import { failureText } from "../../../../cli/volume/moves.ts";
+import { confirmUnusedData } from "../../../../cli/volume/node-volumes.ts";
 import { GIB } from "../../../../src/base/units.ts";
 import type { NodeAsker } from "../../../../src/control/ports.ts";
 import { copiesWarning, splitWarnings } from "../../../../src/features/volumes/core/warnings.ts";
@@ -333,6 +334,28 @@ t.test("a host with a kept volume is not removed", async t => {
   const { error } = await command(t, rig, "host rm --yes w1");
   t.match(error?.message, /w1 has volume data of db\nAdd --move-data/);
   t.equal(rig.store.view.table("nodes").get("w1")?.spec.Availability, "active");
+});
+
+t.test("a host does not leave unasked with the data of a project that is down", async t => {
+  const rig = await world();
+  const api = await apiRig(rig, "/nonexistent");
+  t.teardown(() => api.close());
+  const ask = (node: string, isConfirmed: boolean) =>
+    runProgram(api.socketPath, ["rm"], (program, context) => {
+      program.command("rm").action(() => confirmUnusedData(context, node, isConfirmed));
+    });
+  t.match(
+    await ask("w1", false),
+    { error: null, err: /^$/ },
+    "a volume in use has its own refusal",
+  );
+  for (const table of ["tasks", "services"] as const)
+    for (const { id } of [...rig.store.view.table(table).all()])
+      rig.store.put({ op: "delete", table, id });
+  const named = /w1 has volume data, with the latest data of db/;
+  t.match(await ask("w1", false), { error: { message: /add --yes/ }, err: named });
+  t.match(await ask("w1", true), { error: null, err: named });
+  t.match(await ask("w2", false), { error: null, err: /^$/ });
 });
 
 t.test("a running service does not switch to a copy on a node without its image", async t => {
