@@ -87,8 +87,8 @@ export function safestSchedule(schedules: readonly string[], read: ReadDueTimes)
 
 /**
  * The commands to run before a backup, such as a database dump: one for each service that has
- * `BEFORE_LABEL`. Returns a string with the reason if one cannot run. A stopped service is left out: it
- * changes no data, so its last dump stays valid.
+ * `BEFORE_LABEL`. Returns a string with the reason if one cannot run. A stopped service is left out, so
+ * that the other volumes still get their backups. Its dump then lacks the last writes (`oldDumpsOf`).
  */
 export function commandsBefore(
   view: StateView,

@@ -48,7 +48,12 @@ export function ownServices(view: StateView, stack: string): readonly Service[] 
 export function oldDumpsOf(view: StateView, stack: string): readonly string[] {
   return ownServices(view, stack)
     .filter(({ spec }) => readService(spec).backup.before !== null)
-    .filter(({ id }) => !view.tasksOfService(id).some(task => isWanted(task.desiredState)))
+    .filter(
+      ({ id }) =>
+        !view
+          .tasksOfService(id)
+          .some(task => isWanted(task.desiredState) && !task.status.isStoppedByHand),
+    )
     .map(({ spec }) => spec.Name);
 }
 

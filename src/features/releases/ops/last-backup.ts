@@ -63,6 +63,7 @@ export async function backUpBeforeDown(ctx: OperationContext, stack: string): Pr
         if (state !== "ended") return `that of ${name} takes more than ${PATIENCE_MS / MS_PER_S} s`;
         return failure === "" ? [] : `${name}: ${failure}`;
       }),
+    ...oldDumpsOf(view, stack).map(oldDumpText),
     ...unsavedOfProject(view, stack).map(
       ({ place, reason }) => `${place} has no backup: ${reason}`,
     ),
@@ -70,14 +71,9 @@ export async function backUpBeforeDown(ctx: OperationContext, stack: string): Pr
   if (faults.length > 0) return without([...new Set(faults)]);
   const times = volumes.flatMap(({ copy }) => copy?.atMs ?? []);
   return {
-    warnings: [
-      ...oldDumpsOf(view, stack).map(oldDumpText),
-      ...held
-        .filter(({ failure }) => failure !== "")
-        .map(
-          ({ name, failure }) => `the upload of ${name} has failed, and is repeated: ${failure}`,
-        ),
-    ],
+    warnings: held
+      .filter(({ failure }) => failure !== "")
+      .map(({ name, failure }) => `the upload of ${name} has failed, and is repeated: ${failure}`),
     ...(held.length > 0 && { isUploading: true }),
     ...(times.length > 0 && { backedUpAtMs: Math.min(...times) }),
   };

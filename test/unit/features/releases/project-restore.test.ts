@@ -20,6 +20,7 @@ import type {
   LifecycleAction,
   LifecycleRequest,
 } from "../../../../src/model/answers/project-plan.ts";
+import { withLabel } from "../../../../src/model/service/edit-spec.ts";
 import { readService } from "../../../../src/model/service/read-service.ts";
 import { apiSpecOf, started } from "../../../../src/model/service/stopped-spec.ts";
 import type { Backup } from "../../../../src/model/state/bucket-rows.ts";
@@ -846,4 +847,28 @@ t.test("down backs the project up first, and continues if that fails", async t =
   t.match(await down(new Error("the client has left")), { left: 4 });
   t.match(await down(ended, { NoBackup: true }), { services: 0, left: 0 });
   t.match(await down(ended, { Services: ["shop_api"] }), { services: 0, left: 3 });
+});
+
+t.test("down does not call a backup with an old dump complete", async t => {
+  const shop = await Shop.deployed();
+  await shop.update("db", spec => withLabel(spec, "swarmd.backup.before", "dump"));
+  const oldDumps = async () => (await shop.call("stack.data", { name: "shop" })).oldDumps;
+  const { view } = shop.pass(20).store;
+  t.strictSame(await oldDumps(), []);
+  for (const { id, status } of view.tasksOfService(view.serviceByName("shop_db")?.id ?? "")) {
+    const fields = { status: { ...status, isStoppedByHand: true } } as const;
+    shop.store.put({ op: "patch", table: "tasks", id, fields });
+  }
+  t.strictSame(await oldDumps(), ["shop_db"], "after docker stop");
+  await shop.call("stack.operate", { name: "shop", id: shop.newId(), action: "stop", request: {} });
+  shop.pass(30);
+  const copy = { atMs: 7, moment: 7, release: 1, isTogether: true };
+  const patch = (fields: Partial<Backup>): void => {
+    for (const id of VOLUMES) shop.store.put({ op: "patch", table: "backups", id, fields });
+  };
+  patch({ isProjectRequested: true });
+  shop.duringWait = () => patch({ isProjectRequested: false, copy });
+  const { backedUpAtMs, warnings } = await shop.call("stack.down", { name: "shop", request: {} });
+  t.equal(backedUpAtMs, undefined);
+  t.match(warnings, exactly([/without a backup of this moment: shop_db does not run/]));
 });
