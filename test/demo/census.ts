@@ -44,21 +44,25 @@ export async function takeCensus(hosts: readonly DemoHost[], service: string): P
 /**
  * Containers that were restarted though nothing asked for it. An update replaces those of the old
  * version, each once; those of the new version must still be there, never started again, and no
- * slot may have got a second task of the new version.
+ * slot may have got a second task of the new version. `stranded` tasks do not count: the cluster
+ * replaces them because their host was away too long, which happens on a busy machine.
  */
 export function countRestarts(
   before: Census,
   after: Census,
   tasks: ReadonlyMap<string, TaskRow>,
   newVersion: string,
+  stranded: ReadonlySet<string>,
 ): number {
   const changed = new Map<number, number>();
   for (const [id, { version, startedAt, taskId }] of before) {
+    if (stranded.has(taskId)) continue;
     if (version !== newVersion || after.get(id)?.startedAt === startedAt) continue;
     addTo(changed, tasks.get(taskId)?.Slot ?? 0);
   }
   const made = new Map<number, number>();
   for (const task of tasks.values()) {
+    if (stranded.has(task.ID)) continue;
     if (versionOf(task.Spec.ContainerSpec.Image) === newVersion) addTo(made, task.Slot);
   }
   const slots = [...new Set([...changed.keys(), ...made.keys()])];

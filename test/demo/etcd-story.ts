@@ -80,7 +80,10 @@ class EtcdStory {
     const { leader, failoverMs } = await this.#stage.killLeader();
     await this.#stage.revive(leader);
     const after = await takeCensus(lab.hosts(), SERVICE);
-    const restarted = [...before.keys()].filter(id => !after.has(id)).length;
+    const { stranded } = this.#stage.watcher;
+    const restarted = [...before].filter(
+      ([id, { taskId }]) => !after.has(id) && !stranded.has(taskId),
+    ).length;
     board.say(`members restarted by the leader's death: ${restarted}`, "result");
     this.#note("leader SIGKILL to next write to swarmd", secondsOf(failoverMs));
     this.#note("  members restarted", String(restarted));

@@ -9,6 +9,8 @@ export interface Results {
   updatedMs: number;
   failoverMs: number;
   restarts: number;
+  /** Hosts that missed their heartbeats during the update. */
+  awayHosts: readonly string[];
   replacedMs: number;
   lostHost: string;
   lostReplicas: number;
@@ -79,6 +81,7 @@ export function summaryOf(
       `${secondsOf(results.failoverMs)}  (${before}, then ${after})`,
     ),
     row("containers restarted by the leader's death", String(results.restarts)),
+    ...results.awayHosts.map(host => row("away too long, so its tasks were replaced", host)),
     row(
       "worker power-off to replacement",
       `${secondsOf(results.replacedMs)}  (${results.lostHost} had ${results.lostReplicas} of 10)`,

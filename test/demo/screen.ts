@@ -62,39 +62,47 @@ export class LiveScreen implements Screen {
   }
 }
 
-const PULSE_MS = 5_000;
+/** Longer than most steps take, so that the log does not list each replica that starts. */
+const STATUS_MS = 5_000;
 
-/** Lines as things happen, for pipes and logs, and now and then how it stands. */
+/** Lines as things happen, for pipes and logs, and the status when it has changed. */
 export class LogScreen implements Screen {
   readonly #board: Board;
+  readonly #write: (line: string) => void;
   readonly #timer: NodeJS.Timeout;
+  #shown: string | null = null;
 
   constructor(deps: { readonly board: Board; readonly write: (line: string) => void }) {
     const { board, write } = deps;
     this.#board = board;
+    this.#write = write;
     board.onEvent(event => write(`${stamp(event.atMs)}  ${event.text}`));
-    this.#timer = setInterval(() => {
-      const line = this.#pulse();
-      if (line !== null) write(`${stamp(board.elapsedMs())}  ${line}`);
-    }, PULSE_MS);
+    this.#timer = setInterval(() => this.showStatus(), STATUS_MS);
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
-  #pulse(): string | null {
-    const { service, traffic, hosts } = this.#board;
-    if (service === null || traffic === null) return null;
-    const leader = hosts.find(host => host.role === "leader")?.name ?? "none";
-    const update = service.update;
-    return [
-      `leader ${leader}`,
-      `${service.name} ${service.running}/${service.replicas} running`,
-      ...(update === null ? [] : [`update ${update.done}/${service.replicas} ${update.state}`]),
-      `client ${traffic.perSecond.toFixed(0)}/s, ${traffic.answered} answered, ${traffic.failed} failed`,
-    ].join("; ");
+  showStatus(): void {
+    const status = statusOf(this.#board);
+    if (status === null || status === this.#shown) return;
+    this.#shown = status;
+    this.#write(`${stamp(this.#board.elapsedMs())}  ${status}`);
   }
+}
+
+/** Leaves out the number of answers, which always grows. The results have it. */
+function statusOf({ service, traffic, hosts }: Board): string | null {
+  if (service === null || traffic === null) return null;
+  const leader = hosts.find(host => host.role === "leader")?.name ?? "none";
+  const update = service.update;
+  return [
+    `leader ${leader}`,
+    `${service.name} ${service.running}/${service.replicas} running`,
+    ...(update === null ? [] : [`update ${update.done}/${service.replicas} ${update.state}`]),
+    `failed requests: ${traffic.failed}`,
+  ].join("; ");
 }
 
 export { clock };

@@ -57,6 +57,7 @@ export interface WatcherDeps {
 export class Watcher {
   readonly #deps: WatcherDeps;
   readonly #seen = new Map<string, TaskRow>();
+  readonly #stranded = new Set<string>();
   readonly #hostOf = new Map<string, string>();
   #nodes: readonly NodeRow[] = [];
   #tasks: readonly TaskRow[] = [];
@@ -71,6 +72,11 @@ export class Watcher {
   /** Every task of the service there has been since it is followed, as last seen. */
   get seen(): ReadonlyMap<string, TaskRow> {
     return this.#seen;
+  }
+
+  /** The ids of the tasks that were on a host while the cluster took it for down. */
+  get stranded(): ReadonlySet<string> {
+    return this.#stranded;
   }
 
   get updateState(): string {
@@ -129,6 +135,7 @@ export class Watcher {
     if (tasks === null || row === null) return;
     this.#tasks = tasks;
     for (const task of tasks) this.#seen.set(task.ID, task);
+    this.#noteStranded();
     this.#showService(row);
     this.#tellBackends();
   }
@@ -141,6 +148,7 @@ export class Watcher {
       if (nodes === null) continue;
       this.#nodes = nodes;
       for (const { ID, Description } of nodes) this.#hostOf.set(ID, Description?.Hostname ?? "");
+      this.#noteStranded();
       this.#showHosts();
       this.#noteLeader();
       return host.socketPath;
@@ -161,6 +169,12 @@ export class Watcher {
       () => null, // Another manager is asked, now or at the next poll.
     );
     return answer?.status === 200 ? (answer.body as T) : null;
+  }
+
+  #noteStranded(): void {
+    const down = this.#nodes.filter(node => node.Status?.State === "down").map(node => node.ID);
+    for (const task of this.#tasks)
+      if (down.includes(task.NodeID ?? "")) this.#stranded.add(task.ID);
   }
 
   #noteLeader(): void {

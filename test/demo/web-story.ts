@@ -49,6 +49,7 @@ class WebStory {
       updatedMs: 0,
       failoverMs: 0,
       restarts: 0,
+      awayHosts: [],
       replacedMs: 0,
       lostHost: "",
       lostReplicas: 0,
@@ -137,7 +138,11 @@ class WebStory {
     this.#results.updatedMs = performance.now() - since;
     board.say(`update complete after ${seconds(since)}`, "result");
     const after = await takeCensus(lab.hosts(), SERVICE);
-    this.#results.restarts = countRestarts(before, after, watcher.seen, "v2");
+    this.#results.restarts = countRestarts(before, after, watcher.seen, "v2", watcher.stranded);
+    const away = new Set([...watcher.stranded].map(id => watcher.hostOf(watcher.seen.get(id))));
+    this.#results.awayHosts = [...away];
+    for (const host of away)
+      board.say(`${host} was away too long, so its tasks were replaced`, "fault");
     board.say(`containers restarted by the leader's death: ${this.#results.restarts}`, "result");
     await this.#stage.pause();
   }

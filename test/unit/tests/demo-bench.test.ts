@@ -5,6 +5,7 @@ import { Board, NO_POWER, type TaskChip } from "../../demo/board.ts";
 import { type Census, countRestarts } from "../../demo/census.ts";
 import { frameOf } from "../../demo/frame.ts";
 import { explainFailures } from "../../demo/results.ts";
+import { LogScreen } from "../../demo/screen.ts";
 import { ASCII, clip, fill, glyphsFor, paint, span, UNICODE, widthOf } from "../../demo/text.ts";
 import { type TaskRow, versionOf } from "../../demo/watcher.ts";
 import { WEB_STORY } from "../../demo/web-story.ts";
@@ -118,6 +119,28 @@ t.test("a frame fills terminals of any size exactly", async t => {
   t.match(lines.join("\n"), /40\/s {2}12345 writes acknowledged, longest pause 1.23 s/);
 });
 
+t.test("a pipe gets the status only when it has changed", async t => {
+  const board = busyBoard();
+  const lines: string[] = [];
+  const screen = new LogScreen({ board, write: line => lines.push(line.replace(/^ *\S+ +/, "")) });
+  t.teardown(() => screen.close());
+  const { traffic, service } = board;
+  if (traffic === null || service === null) throw new Error("the board has no service");
+  screen.showStatus();
+  board.traffic = { ...traffic, perSecond: 38, answered: 20_000 };
+  screen.showStatus();
+  board.service = { ...service, running: 10 };
+  screen.showStatus();
+  board.traffic = { ...traffic, failed: 2 };
+  screen.showStatus();
+  screen.showStatus();
+  t.strictSame(lines, [
+    "leader m1; web 9/10 running; update 4/10 updating; failed requests: 1",
+    "leader m1; web 10/10 running; update 4/10 updating; failed requests: 1",
+    "leader m1; web 10/10 running; update 4/10 updating; failed requests: 2",
+  ]);
+});
+
 function task(id: string, slot: number, version: 1 | 2, desired = "running"): TaskRow {
   return {
     ID: id,
@@ -150,7 +173,7 @@ t.test("the replacements of an update do not count as restarts", async t => {
     ["b2", "v2", "t1"],
   ]);
   t.equal(
-    countRestarts(before, calm, known, "v2"),
+    countRestarts(before, calm, known, "v2", new Set()),
     0,
     "tasks that the update has replaced do not count as restarts",
   );
@@ -159,7 +182,7 @@ t.test("the replacements of an update do not count as restarts", async t => {
     ["b2", "v2", "t9"],
   ]);
   t.equal(
-    countRestarts(before, again, known, "v2"),
+    countRestarts(before, again, known, "v2", new Set()),
     1,
     "a container that was started again counts as a restart",
   );
@@ -169,9 +192,19 @@ t.test("the replacements of an update do not count as restarts", async t => {
   ]);
   const more = tasks(...known.values(), task("b3", 2, 2));
   t.equal(
-    countRestarts(before, moved, more, "v2"),
+    countRestarts(before, moved, more, "v2", new Set()),
     1,
     "a second task of a slot counts as one restart",
+  );
+  t.equal(
+    countRestarts(before, moved, more, "v2", new Set(["b2"])),
+    0,
+    "the task of a host that was away too long does not count",
+  );
+  t.equal(
+    countRestarts(before, moved, tasks(...more.values(), task("b4", 2, 2)), "v2", new Set(["b2"])),
+    1,
+    "a restart of its replacement counts",
   );
   t.equal(versionOf("swarmd/web:2@sha256:00"), "v2");
 });
