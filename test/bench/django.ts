@@ -1,3 +1,4 @@
+import { readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -13,6 +14,8 @@ import {
 } from "../support/django.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
 import { summary } from "./cluster/report.ts";
+import { machineText, PAGES, withBlocks } from "./compare/pages.ts";
+import { djangoTables, type Round, type RoundsBySide } from "./django-table.ts";
 import { exportingSide } from "./exporting-laptop.ts";
 import { sidesOf, startLab } from "./guestbook-lab.ts";
 import { withPackagedNode } from "./packaged-node.ts";
@@ -20,7 +23,7 @@ import { memoryLimit, watchMemory } from "./small-server.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-django-bench");
 const HELP = `usage: npm run bench -- django [--hosts N] [--peer] [--export] [--large] [--rounds N]
-                              [--memory N] [--this-node] [--lab DIR] [--keep]
+                              [--memory N] [--this-node] [--lab DIR] [--keep] [--write]
 
 A laptop releases one changed line of examples/django, with the defaults and a directory as the bucket.
 A visitor asks for the page four times a second. SWARMD_LAB_ENGINE=sid:29 chooses containerd's store.
@@ -34,8 +37,10 @@ A visitor asks for the page four times a second. SWARMD_LAB_ENGINE=sid:29 choose
   --this-node with --memory: use the running Node.js instead of the one in swarmd's packages
   --lab DIR   directory of the lab (${LAB_DIR})
   --keep      leave the lab running, and use the one that an earlier run has left
+  --write     with --peer and --export: put the tables into ${PAGES.join(" and ")}
 `;
 const LARGE_MB = 1_000;
+const SEND_PHASE = "phase 2, send";
 const WAIT = { timeoutMs: COMMAND_LIMIT_MS };
 
 /** Runs the benchmark; returns the exit code. */
@@ -52,6 +57,7 @@ export async function benchDjango(argv: readonly string[]): Promise<number> {
       "this-node": { type: "boolean", default: false },
       lab: { type: "string", default: LAB_DIR },
       keep: { type: "boolean", default: false },
+      write: { type: "boolean", default: false },
       help: { type: "boolean", short: "h", default: false },
     },
   });
@@ -60,6 +66,9 @@ export async function benchDjango(argv: readonly string[]): Promise<number> {
     return 0;
   }
   const limit = values.memory === undefined ? undefined : memoryLimit(values.memory);
+  const isAsPublished = values.peer && values.export && values.hosts === "1" && limit === undefined;
+  if (values.write && !isAsPublished)
+    throw new Error("--write needs --peer and --export, and neither --hosts nor --memory");
   if (limit !== undefined && values.keep) throw new Error("--memory needs a new lab: omit --keep");
   if (limit !== undefined && !values["this-node"]) return withPackagedNode("django", argv);
   const [lab, rounds] = [Lab.open(values.lab), Number(values.rounds)];
@@ -73,8 +82,12 @@ export async function benchDjango(argv: readonly string[]): Promise<number> {
       for (const side of sides) await compose(side, ["up", ...side.flags]);
       // The first backup creates the repositories.
       if (isFresh) await compose(own, ["backup"]);
-      console.log(Object.values(await readMachine("of the lab")).join("; "));
-      await measure(own, sides, rounds);
+      const machine = await readMachine(
+        (await own.server.docker(["version", "--format={{.Server.Version}}"])).trim(),
+      );
+      console.log(Object.values(machine).join("; "));
+      const [linux = [], exporting = [], ofPeer = []] = await measure(own, sides, rounds);
+      if (values.write) await writePages({ linux, exporting, peer: ofPeer }, machineText(machine));
       if (values.large) {
         await enlargeBase(own.laptop);
         await compose(own, ["up"]);
@@ -86,6 +99,12 @@ export async function benchDjango(argv: readonly string[]): Promise<number> {
     if (!values.keep) await lab.down();
   }
   return 0;
+}
+
+async function writePages(sides: RoundsBySide, machine: string): Promise<void> {
+  const blocks = new Map([...djangoTables(sides), ["machine", machine]]);
+  for (const page of PAGES)
+    await writeFile(page, withBlocks(await readFile(page, "utf8"), blocks, "django"));
 }
 
 /** The size of its files. containerd's store would report that of the compressed layers too. */
@@ -103,7 +122,8 @@ async function enlargeBase(laptop: LabHost): Promise<void> {
   await laptop.docker(["rm", "large"], WAIT);
 }
 
-async function measure(own: Side, sides: readonly Side[], rounds: number): Promise<void> {
+/** Returns the rounds that count, for each of the sides. */
+async function measure(own: Side, sides: readonly Side[], rounds: number): Promise<Round[][]> {
   console.log(`\nA base image of ${await baseMb(own.laptop)} MB; ${loadNow()}`);
   const isOurs = (side: Side): boolean => side.server === own.server;
   const all: (Release & { readonly side: Side; readonly times: Times })[] = [];
@@ -135,16 +155,30 @@ async function measure(own: Side, sides: readonly Side[], rounds: number): Promi
   console.log(`The last release of swarmd; ${loadNow()}`);
   for (const { atMs, text } of lines)
     console.log(`${((atMs - startMs) / MS_PER_S).toFixed(1).padStart(6)} ${text}`);
+  return sides.map(side =>
+    all.filter(one => one.side === side).map(one => roundOf(one, one.times[SEND_PHASE] ?? null)),
+  );
+}
+
+function roundOf({ startMs, endMs, newPageMs, visits }: Release, sendMs: number | null): Round {
+  return {
+    failedRequests: visits.filter(({ status }) => status !== 200).length,
+    slowestRequestMs: Math.max(...visits.map(one => one.endMs - one.startMs)),
+    newPageMs: Number(newPageMs) - startMs,
+    commandMs: endMs - startMs,
+    sendMs,
+  };
 }
 
 /** In milliseconds, by their names. */
 type Times = Readonly<Record<string, number>>;
 
-function timesOf({ startMs, endMs, newPageMs, visits }: Release): Times {
+function timesOf(one: Release): Times {
+  const { newPageMs, commandMs, slowestRequestMs } = roundOf(one, null);
   return {
-    "until the new page": Number(newPageMs) - startMs,
-    "until the command ends": endMs - startMs,
-    "slowest request": Math.max(...visits.map(one => one.endMs - one.startMs)),
+    "until the new page": newPageMs,
+    "until the command ends": commandMs,
+    "slowest request": slowestRequestMs,
   };
 }
 
@@ -161,7 +195,7 @@ async function phasesOf(
   const [plannedMs, deployedMs] = [printedMs("Project "), printedMs("Deploying release")];
   return {
     "phase 1, build and check": plannedMs - startMs,
-    "phase 2, send": sentMs - plannedMs,
+    [SEND_PHASE]: sentMs - plannedMs,
     "phase 3, back up and deploy": deployedMs - sentMs,
     "phase 4, replace": Number(newPageMs) - deployedMs,
     "phase 5, monitor": endMs - Number(newPageMs),

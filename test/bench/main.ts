@@ -33,7 +33,7 @@ const BENCHES: Readonly<Record<BenchName, { readonly what: string; load(): Promi
     },
   },
   django: {
-    what: "a one-line release of examples/django beside a visitor ([--peer]: docker compose too)",
+    what: "a one-line release of examples/django beside a visitor and docker compose ([--write])",
     load: async () => {
       const { benchDjango } = await import("./django.ts");
       process.exitCode = await benchDjango(process.argv.slice(3));
