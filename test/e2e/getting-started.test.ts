@@ -132,11 +132,13 @@ t.test("getting started", { skip }, async t => {
   const runtime = await runtimeFolder(process.arch === "arm64" ? "arm64" : "x64");
   await cp(runtime, join(lab.home, ".cache/swarmd", basename(runtime)), { recursive: true });
   await importProgram("redis", [desktop], ["redis:7"]);
-  await mkdir(join(lab.home, "shop/release"), { recursive: true });
-  await cp(join(release, NPM_FILE_NAME), join(lab.home, "shop/release", NPM_FILE_NAME));
+  await mkdir(join(lab.home, "shop"), { recursive: true });
+  await cp(join(release, NPM_FILE_NAME), join(lab.home, NPM_FILE_NAME));
   await sh(dockerSetup(desktop.dockerSocketPath));
 
   const page = (await readFile("docs/start/getting-started.md", "utf8"))
+    // The laptop has no clone. release.test.ts runs this command, which installs the same package.
+    .replaceAll("npm run install:global", `npm install -g ../${NPM_FILE_NAME}`)
     .replaceAll("swarmd edge on", `swarmd edge on ${authority.flags.join(" ")}`)
     .replaceAll("s3:https://HOST/BUCKET", s3.address)
     .replaceAll("YOUR_KEY", S3_KEYS.id)

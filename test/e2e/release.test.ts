@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import t from "tap";
 import packageJson from "../../package.json" with { type: "json" };
@@ -74,10 +74,16 @@ t.test("a tag gets all files, with their checksums", async t => {
   t.match(await readFile(join(folder, "notes.md"), "utf8"), /^- /m, "the notes list changes");
 });
 
-t.test("the README installs the package that the tag has built", async t => {
-  const prefix = join(folder, "readme");
-  const [install = ""] = /^npm install .*/m.exec(await readFile("README.md", "utf8")) ?? [];
-  await inClone(["sh", "-c", install], { npm_config_prefix: prefix });
+t.test("the README installs a command that needs nothing of its clone", async t => {
+  const [prefix, fresh] = [join(folder, "readme"), join(folder, "fresh")];
+  const [install = ""] = /^npm run install.*/m.exec(await readFile("README.md", "utf8")) ?? [];
+  await inClone(["git", "clone", "--quiet", ".", fresh]);
+  // As after sudo, root works in the clone of another user.
+  if (process.getuid?.() === 0) await inClone(["chown", "-R", "nobody", fresh]);
+  await inClone(["env", "-C", fresh, "sh", "-c", install], { npm_config_prefix: prefix });
+  const { uid } = await stat(fresh);
+  t.equal(await inClone(["find", fresh, "!", "-uid", `${uid}`]), "", "its owner has all files");
+  await rm(fresh, { recursive: true });
   t.equal(await inClone([join(prefix, "bin/swarmd"), "--version"]), `${version}\n`);
 });
 

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import t from "tap";
-import { NPM_FILE_NAME } from "../../../packaging/npm.ts";
+import packageJson from "../../../package.json" with { type: "json" };
 import { referencePages } from "../../../scripts/docs/pages.ts";
 
 t.test("docs/reference equals the output of the program", async t => {
@@ -69,12 +69,21 @@ function codeLines(page: string, language: string): readonly string[] {
 t.test("the README begins with the steps of Getting started", async t => {
   const guide = "docs/start/getting-started.md";
   const steps = codeLines(guide, "sh").filter(line => /^(npm|swarmd) /.test(line));
-  t.equal(steps[0], `npm install -g ./release/${NPM_FILE_NAME}`);
+  const [install, ...deploy] = steps.slice(0, steps.indexOf("swarmd compose up") + 1);
+  t.equal(install, "npm run install:global");
   t.strictSame(codeLines("README.md", "sh"), [
     "git clone https://ADDRESS/swarmd.git && cd swarmd",
-    "npm run release",
-    ...steps.slice(0, steps.indexOf("swarmd compose up") + 1),
+    ...[install, "npm run demo", "npm test"],
+    ...deploy,
   ]);
-  const site = (page: string) => codeLines(page, "yaml").filter(line => /^swarmd\./.test(line));
-  t.strictSame(site("README.md"), site(guide));
+  const firstScreen = readFileSync("README.md", "utf8").split("\n").slice(0, 30).join("\n");
+  t.match(firstScreen, /^swarmd compose up/m);
+  const [label] = codeLines(guide, "yaml").filter(line => line.startsWith("swarmd."));
+  t.match(firstScreen, `\`${label}\``);
+});
+
+t.test("no page names a file of swarmd by its version", async t => {
+  const file = new RegExp(`swarmd[-_]${RegExp.escape(packageJson.version)}`);
+  const naming = pages().filter(page => file.test(readFileSync(page, "utf8")));
+  t.strictSame(naming, []);
 });
