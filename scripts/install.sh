@@ -16,7 +16,7 @@ restore_owner() {
 }
 if [ "$(id -u)" = 0 ] && [ ! -O . ]; then trap restore_owner EXIT; fi
 
-# The install scripts of the dependencies compile nothing that swarmd uses.
-npm_config_ignore_scripts=true sh scripts/bootstrap.sh node
+# The build needs neither the tools for tests, which are most of the download, nor install scripts.
+npm_config_omit=dev npm_config_ignore_scripts=true sh scripts/bootstrap.sh node
 node scripts/build.ts
 node scripts/install.ts
