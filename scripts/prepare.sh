@@ -2,7 +2,7 @@
 # npm runs this before it packs swarmd: the package holds the build.
 #
 # `npm install -g` from git runs it in a clone, and makes two mistakes there. It leaves out
-# devDependencies, which the build needs. And it puts a link to the clone into the global folder, through
+# the packages that the build needs. And it puts a link to the clone into the global folder, through
 # which it then unpacks the package, and deletes the clone.
 set -eu
 
