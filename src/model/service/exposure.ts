@@ -26,7 +26,8 @@ export function privateUse(service: ServiceSettings, port: PortConfig): string |
   const { TargetPort, Protocol } = completePort(port);
   const program =
     KNOWN_PROGRAMS.find(
-      ({ port, privatePorts }) => port === TargetPort || privatePorts?.includes(TargetPort),
+      ({ port, privatePorts }) =>
+        port === TargetPort || (Protocol === "tcp" && privatePorts?.includes(TargetPort)),
     ) ?? movedDatabase(service, TargetPort);
   const route = service.hostRoutes.find(
     ({ target }) => target === TargetPort && Protocol === "tcp",

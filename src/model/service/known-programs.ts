@@ -49,8 +49,8 @@ export interface KnownProgram {
   /** The port of a database. Without an address, it is published only at 127.0.0.1. */
   readonly port?: number;
   /**
-   * Other ports that are published only at 127.0.0.1, because the program has no password or a well-known
-   * one. Numbers that public programs use too are left out.
+   * Other TCP ports that are published only at 127.0.0.1, because the program has no password or a
+   * well-known one. Numbers that public programs use too are left out.
    */
   readonly privatePorts?: readonly number[];
   /** A directory with this entry belongs to a database server, and is not sent with a project. */

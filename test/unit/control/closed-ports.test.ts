@@ -102,6 +102,7 @@ t.test("only a new private port without an address is bound to 127.0.0.1", async
       app([5672, 15672, 9092, 9229].map(TargetPort => ({ TargetPort }))),
       Array(4).fill("127.0.0.1"),
     ],
+    ["a port of a media server's range", app([{ TargetPort: 15672, Protocol: "udp" }]), ["*"]],
     ["a broker for devices", app([{ TargetPort: 1883 }]), ["*"]],
     ["a host port", app([{ ...DB, PublishMode: "host" }]), ["127.0.0.1"]],
     ["no number", app([{ TargetPort: 5432 }, { TargetPort: 22 }]), ["127.0.0.1", "*"]],
