@@ -6,7 +6,7 @@ import { whyEscapes } from "../../model/forks/escapes.ts";
 import { existingFork, forkedVolumeName } from "../../model/forks/fork.ts";
 import { type ForkNames, isVolumeOfFork } from "../../model/forks/own-volumes.ts";
 import type { MeasuredVolume, VolumeReport } from "../../model/node/volume-work.ts";
-import { databaseDirectories } from "../../model/service/database-servers.ts";
+import { databaseDirectories, hasLastingDatabase } from "../../model/service/database-servers.ts";
 import { hostPathOf } from "../../model/service/host-paths.ts";
 import { readService } from "../../model/service/read-service.ts";
 import type { Fork, ForkedVolume } from "../../model/state/fork-rows.ts";
@@ -185,10 +185,10 @@ function startsEmpty(name: string, why: string): string {
 /** A migration passes on an empty database, and a site may answer too. */
 function checkHasDatabases(of: string, specs: readonly NamedSpec[], empty: Data["empty"]): void {
   for (const spec of specs) {
-    const { data, backup } = readService(spec);
+    const service = readService(spec);
     // A database with a dump loads it at its first start.
-    if (data === "disposable" || backup.before !== null) continue;
-    for (const { mount } of databaseDirectories(spec).filter(({ isCertain }) => isCertain)) {
+    if (!hasLastingDatabase(service) || service.backup.before !== null) continue;
+    for (const { mount } of databaseDirectories(spec)) {
       const path = hostPathOf(mount);
       const name = path === null ? (mount.Source ?? "") : directoryName(of, cleanPath(path));
       const why = empty.get(name);

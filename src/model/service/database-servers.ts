@@ -99,6 +99,12 @@ export function serverOf(service: ServiceSettings): DatabaseServer | undefined {
   );
 }
 
+/** Whether the service runs a known server that is not a cache, and no label says otherwise. */
+export function hasLastingDatabase(service: ServiceSettings): boolean {
+  const server = service.data === "disposable" ? undefined : serverOf(service);
+  return server !== undefined && !server.mayBeCache;
+}
+
 /** The `place` of a mount. Null unless it is writable and has data that another container could mount too. */
 function placeOf({ Type = "volume", Source = "", ReadOnly, VolumeOptions }: Mount): string | null {
   if (ReadOnly || Source === "" || !["volume", "bind"].includes(Type)) return null;

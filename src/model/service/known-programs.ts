@@ -21,6 +21,8 @@ export interface DatabaseServer {
    * other versions of the image have another one.
    */
   readonly ownVolume?: { readonly image: RegExp; readonly path: string };
+  /** It often has nothing that must last, so swarmd does not assume that its data matters. */
+  readonly mayBeCache?: true;
   /** The mount targets that no other program uses. */
   readonly ownTargets: RegExp;
   /** Matches the flag that sets another data directory. */
@@ -165,6 +167,7 @@ export const KNOWN_PROGRAMS: readonly KnownProgram[] = [
       program: /^(?:redis|valkey)-server$/,
       image: /^(?:redis|valkey)$/,
       directories: ["/data", "/bitnami/redis", "/bitnami/valkey"],
+      mayBeCache: true,
       // Leaves out /data, which many other programs use too.
       ownTargets: /^\/bitnami\/(?:redis|valkey)(?:\/data)?\/?$/,
       flag: /--dir ([^\s;]+)/,

@@ -108,8 +108,11 @@ t.test("what cannot be copied is named", async t => {
 });
 
 t.test("a rehearsal does not run on an empty database", async t => {
-  const shop = await Shop.deployed({ ...SERVICES, db: { ...SERVICES["db"], image: "redis:7" } });
+  const shop = await Shop.deployed({ ...SERVICES, db: { ...SERVICES["db"], image: "mongo:8" } });
   const obstacle = "it has options of its driver";
+  const cache = await Shop.deployed({ ...SERVICES, db: { ...SERVICES["db"], image: "redis:7" } });
+  cache.has("n2/shop_db", 0, { obstacle });
+  t.match((await cache.forked({ isRehearsal: true })).notes.join(), /shop_db is empty/, "a cache");
   shop.has("n1/files", 0, { obstacle });
   t.match((await shop.forked({ isRehearsal: true })).notes.join(), /files is empty/);
   shop.has("n2/shop_db", 0, { obstacle });
