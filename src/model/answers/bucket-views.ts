@@ -50,7 +50,7 @@ export interface BackupView {
 /** Data that a service writes, and that gets no backups. */
 export interface UnsavedData {
   readonly service: string;
-  /** A volume, or a path of the host. */
+  /** A volume, a path of the host, or `the database of SERVICE` if that is in neither. */
   readonly place: string;
   readonly reason: string;
   /** Its user relies on backups, because it has had some. */

@@ -151,6 +151,43 @@ export function unmountedDirectory(spec: ServiceSpec): string | undefined {
   return isMounted ? undefined : path;
 }
 
+/** Mounts that only configure a server, or share its socket. */
+const NOT_FOR_DATA = /^\/(?:etc|docker-entrypoint-initdb\.d|(?:var\/)?run)(?:\/|$)/;
+
+/** Whether nothing but the command and the variables can have moved the data directory. */
+function isStock(service: ServiceSettings): boolean {
+  const { image, mounts, container } = service;
+  return (
+    /^(?:docker\.io\/)?(?:library\/)?[^/]+$/.test(image) &&
+    !container.Configs?.length &&
+    !mounts.some(({ Target = "" }) => contains("/etc", Target)) &&
+    !/conf|defaults|\$|PGDATA/.test(commandOf(service))
+  );
+}
+
+function readIsVolatile(spec: ServiceSpec): boolean {
+  const service = readService(spec);
+  // A compose project keeps the VOLUMEs of its images, and the database of a job is meant to end.
+  if (service.isCompose || service.isJob || !hasLastingDatabase(service)) return false;
+  if (unmountedDirectory(spec) !== undefined) return true;
+  const server = serverOf(service);
+  const chosen = chosenDirectory(service, server);
+  const paths = chosen === undefined ? (server?.directories ?? []) : [chosen];
+  // An anonymous volume ends with its task. So does a tmpfs, but nobody expects more of that.
+  const targets = service.mounts
+    .filter(({ Type, Source, ReadOnly }) => !ReadOnly && (Source || Type === "tmpfs"))
+    .map(({ Target = "" }) => Target);
+  if (targets.some(target => paths.some(path => overlaps(target, path)))) return false;
+  return isStock(service) || targets.every(target => NOT_FOR_DATA.test(target));
+}
+
+const volatileSpecs = new WeakMap<ServiceSpec, boolean>();
+
+/** Whether the service has a database that should last, and that each new task starts without. */
+export function hasVolatileDatabase(spec: ServiceSpec): boolean {
+  return volatileSpecs.getOrInsertComputed(spec, readIsVolatile);
+}
+
 /**
  * Finds the server's data directories in the container, and translates each to its `place` outside by the
  * mount that holds it. Unless the service chooses a directory, a mount at a database's usual path counts too.

@@ -3,6 +3,7 @@ import { MIB } from "../../../base/units.ts";
 import type { UnsavedData } from "../../../model/answers/bucket-views.ts";
 import type { Mount } from "../../../model/api/service-spec.ts";
 import { forkOwning } from "../../../model/forks/seal-check.ts";
+import { hasVolatileDatabase } from "../../../model/service/database-servers.ts";
 import { hostPathOf, isOfTheSystem, writtenPaths } from "../../../model/service/host-paths.ts";
 import { isLocalFileSystem } from "../../../model/service/local-volumes.ts";
 import { OFF } from "../../../model/service/options/backup.ts";
@@ -204,6 +205,11 @@ function whyVolumeUnsaved(view: StateView, service: Service, mount: Mount): stri
     : `it is not kept: give the service the label ${DATA_LABEL}=keep`;
 }
 
+/** The `place` of a database that is in no volume. */
+export function volatilePlace(service: string): string {
+  return `the database of ${service}`;
+}
+
 /** What services write, and swarmd does not try to back up, although no label says that this is intended. */
 export function unsavedData(view: StateView): readonly UnsavedData[] {
   const directories = directoriesOf(view, copyableVolumes(view));
@@ -225,6 +231,8 @@ export function unsavedData(view: StateView): readonly UnsavedData[] {
         .filter(mount => hostPathOf(mount) === null)
         .map(mount => [mount.Source ?? "", whyVolumeUnsaved(view, service, mount)] as const),
     ]);
+    if (backup.before === null && hasVolatileDatabase(service.spec))
+      reasons.set(volatilePlace(name), "it is in no named volume");
     return [...reasons].flatMap(([place, reason]) =>
       reason === null ? [] : { service: name, place, reason },
     );

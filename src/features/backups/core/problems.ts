@@ -14,7 +14,7 @@ import { bucketOf } from "../../../model/volumes/backups.ts";
 import { isDirectory } from "../../../model/volumes/directories.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { nodeOf } from "../../../orchestrator/core/nodes.ts";
-import { isLeftOut, sourceNames, unsavedData } from "./coverage.ts";
+import { isLeftOut, sourceNames, unsavedData, volatilePlace } from "./coverage.ts";
 
 /** The problems of backups, and the advice to restore lost volumes, for `swarmd status`. */
 
@@ -153,7 +153,11 @@ function longPauses(backups: readonly BackupView[]): readonly Problem[] {
 /** Reports the data that gets no backups although a bucket is set, until a label accepts that. */
 function unsavedProblems(view: StateView): readonly Problem[] {
   if (bucketOf(view) === undefined) return [];
-  return unsavedData(view).map(({ service, place, reason }) => ({
+  // A database in no volume has a problem of its own, which comes first.
+  const unsaved = unsavedData(view).filter(
+    ({ service, place }) => place !== volatilePlace(service),
+  );
+  return unsaved.map(({ service, place, reason }) => ({
     ...NOTE,
     key: `backup/${service}/${place}`,
     level: "warning",

@@ -2,8 +2,12 @@ import { listed } from "../../../base/text.ts";
 import { databaseServices, secondServers } from "../../../control/core/conflicts/second-servers.ts";
 import { visibleServices } from "../../../control/core/lookup.ts";
 import type { Problem } from "../../../model/answers/problem.ts";
-import { unmountedDirectory } from "../../../model/service/database-servers.ts";
+import {
+  hasVolatileDatabase,
+  unmountedDirectory,
+} from "../../../model/service/database-servers.ts";
 import { hasMounts } from "../../../model/service/local-volumes.ts";
+import { DATA_LABEL } from "../../../model/service/options/data.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
 import type { StateView } from "../../../model/state/view.ts";
@@ -143,18 +147,23 @@ export function sharedDataProblems(view: StateView): readonly Problem[] {
   });
 }
 
-/** Databases whose data directory is in no volume. Their backups succeed, but do not contain the data. */
+/** Databases whose data directory is in no volume. Backups of their other volumes do not contain it. */
 export function unmountedDataProblems(view: StateView): readonly Problem[] {
   return [...visibleServices(view)].flatMap(({ id, spec }): Problem | [] => {
     const directory = unmountedDirectory(spec);
-    if (directory === undefined || !namesOfSlot({ id, spec }, 1).some(name => isKept(view, name)))
-      return [];
+    // A kept volume shows that the database is meant to last. Without one, it may be for tests.
+    const isMissed =
+      directory !== undefined && namesOfSlot({ id, spec }, 1).some(name => isKept(view, name));
+    if (!isMissed && !hasVolatileDatabase(spec)) return [];
+    const consent = `. If that is intended, give the service the label ${DATA_LABEL}=disposable`;
     return {
       key: `unmounted-data/${id}`,
       kind: "data",
-      level: "urgent",
+      level: isMissed ? "urgent" : "warning",
       text: `${spec.Name} loses its database with each restart`,
-      detail: `no volume is mounted at ${directory}: dump the database, and then mount one there`,
+      detail:
+        `no volume is mounted at ${directory ?? "its data directory"}: ` +
+        `dump the database, and then mount one there${isMissed ? "" : consent}`,
       command: `swarmd service inspect --pretty ${spec.Name}`,
       link: "#/storage",
       owner: spec.Name,

@@ -250,7 +250,9 @@ t.test("a step that has completed and is not restarted is not missing", async t 
       .lines();
   };
   const listens = { listening: [5432] };
-  const database = { TaskTemplate: { ...ONCE.TaskTemplate, ContainerSpec: { Image: "postgres" } } };
+  const Mounts = [{ Type: "tmpfs", Target: "/var/lib/postgresql" }] as const;
+  const ContainerSpec = { Image: "postgres", Mounts };
+  const database = { TaskTemplate: { ...ONCE.TaskTemplate, ContainerSpec } };
   const published = { EndpointSpec: { Ports: [{ TargetPort: 80 }] } };
   const isMissing = exactly([/^urgent: web has 0 of 1 task: exited with 0; its restart policy/]);
   for (const ranMs of [5_000, 86_400_000]) {

@@ -1,5 +1,9 @@
 import t from "tap";
-import { sharedDataProblems } from "../../../../src/features/volumes/core/problems.ts";
+import { unsavedData } from "../../../../src/features/backups/core/coverage.ts";
+import {
+  sharedDataProblems,
+  unmountedDataProblems,
+} from "../../../../src/features/volumes/core/problems.ts";
 import type { ContainerSpec, Mount, ServiceSpec } from "../../../../src/model/api/service-spec.ts";
 import { databaseDirectories } from "../../../../src/model/service/database-servers.ts";
 import { asOneOff } from "../../../../src/model/service/one-off.ts";
@@ -187,4 +191,46 @@ t.test("services without volumes do not use up the standbys", async t => {
     cluster.up(Object.fromEntries(names.map(name => [name, { labels, volume: `shop_${name}` }]))),
     /at most 50 services/,
   );
+});
+
+const IN_STACK = { Labels: { [STACK_LABEL]: "shop" } };
+
+t.test("a stack's database without a volume is a problem, and has no backup", async t => {
+  const at = (Target: string, more: Mount = {}): Mount[] => [{ ...EXTERNAL, Target, ...more }];
+  const found = async (container: ContainerSpec, more: ServiceSpec = {}) => {
+    const cluster = new ProjectCluster();
+    const spec = server("shop_db", {}, { Mounts: [], ...container }, { ...IN_STACK, ...more });
+    await up(cluster, spec);
+    const { view } = cluster.pass(5).store;
+    return [
+      ...unmountedDataProblems(view).map(({ level }) => level),
+      ...unsavedData(view)
+        .map(({ place }) => place)
+        .filter(place => !place.startsWith("/")),
+    ];
+  };
+  const scripts = at("/docker-entrypoint-initdb.d", { Type: "bind", Source: "/srv/init" });
+  const settings = at("/etc/mysql/conf.d", { Type: "bind", Source: "/srv/conf", ReadOnly: true });
+  for (const container of [
+    {},
+    { Mounts: at(Target, { Source: "" }) },
+    { Image: "bitnami/mariadb", Mounts: scripts },
+    { Image: "mysql:9", Mounts: at("/var/lib/mysqld") },
+    { Image: "mongo", Mounts: at("/data/mongo") },
+  ])
+    t.strictSame(await found(container), ["warning", "the database of shop_db"]);
+  for (const container of [
+    { Mounts: at(Target) },
+    { Mounts: at(Target, { Type: "tmpfs", Source: "" }) },
+    { Args: ["pg_dump"] },
+    { Image: "postgres:18", Mounts: at("/var/lib/postgresql") },
+    { Image: "mongo", Mounts: at("/data") },
+    { Image: "redis:8" },
+    { Image: "valkey/valkey", Args: ["valkey-server", "--dir", "/tmp"] },
+    { Image: "example/mysql", Mounts: at("/srv/db") },
+    { Image: "mysql:9", Mounts: [...at("/srv/db"), ...settings] },
+  ])
+    t.strictSame(await found(container), [], JSON.stringify(container));
+  const Labels = { ...IN_STACK.Labels, "swarmd.data": "disposable" };
+  t.strictSame(await found({}, { Labels }), []);
 });
