@@ -154,7 +154,7 @@ export function unmountedDirectory(spec: ServiceSpec): string | undefined {
 /** Mounts that only configure a server, or share its socket. */
 const NOT_FOR_DATA = /^\/(?:etc|docker-entrypoint-initdb\.d|(?:var\/)?run)(?:\/|$)/;
 
-/** Whether nothing but the command and the variables can have moved the data directory. */
+/** Whether the image is official, and the spec shows all its settings: no file or script has others. */
 function isStock(service: ServiceSettings): boolean {
   const { image, mounts, container } = service;
   return (
@@ -163,6 +163,12 @@ function isStock(service: ServiceSettings): boolean {
     !mounts.some(({ Target = "" }) => contains("/etc", Target)) &&
     !/conf|defaults|\$|PGDATA/.test(commandOf(service))
   );
+}
+
+/** Whether the service runs an official image of a database, and nothing sets up its replication. */
+export function isLoneServer(service: ServiceSettings): boolean {
+  const mayReplicate = /repl|wsrep|shard|server.id/i.test(commandOf(service));
+  return hasLastingDatabase(service) && isStock(service) && !mayReplicate;
 }
 
 function readIsVolatile(spec: ServiceSpec): boolean {

@@ -22,7 +22,7 @@ import { checkHostNames } from "./host-names.ts";
 import { checkImagePlatform } from "./image-platform.ts";
 import { checkPayloads } from "./payloads.ts";
 import { checkReferences } from "./references.ts";
-import { checkSecondServers } from "./second-servers.ts";
+import { checkSecondServers, checkStaysKept } from "./second-servers.ts";
 import { checkSharedVolumes, checkSlotVolumes } from "./slot-volumes.ts";
 import { checkStandby } from "./standbys.ts";
 import { checkStartOrder } from "./start-order.ts";
@@ -49,7 +49,8 @@ const CHECKS: Readonly<Record<ConflictKind, (view: StateView, proposal: Proposal
     checkNewPorts(view, spec, present);
   },
   addresses: (view, { id, spec }) => checkFixedAddresses(view, spec, id),
-  volumes: (view, { id, spec, present }) => {
+  volumes: (view, { id, spec, present, isRollback }) => {
+    if (present && !isRollback) checkStaysKept(view, { id, spec }, present);
     checkSecondServers(view, { id, spec }, present);
     checkSlotVolumes(view, spec, id);
     checkSharedVolumes(view, { id, spec }, present);

@@ -3,14 +3,18 @@ import {
   commandOf,
   type DatabaseDirectory,
   databaseDirectories,
+  isLoneServer,
   overlaps,
 } from "../../../model/service/database-servers.ts";
+import { DATA_LABEL } from "../../../model/service/options/data.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import { activeScale } from "../../../model/service/replicas.ts";
 import type { Node, Service } from "../../../model/state/rows.ts";
 import { stackOf, unscoped } from "../../../model/state/stack-names.ts";
 import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
+import { wouldKeep } from "../../../model/volumes/default-keep.ts";
+import { homesOf } from "../../../model/volumes/homes.ts";
 import {
   isKept,
   isRemote,
@@ -187,4 +191,25 @@ export function checkSecondServers(
       `${spec.Name} would run a second database server on ${place}, ${how}, which destroys data. ${remedy}`,
     );
   }
+}
+
+/**
+ * Refuses the second replica of a database whose volume is kept by default. The volume would be neither
+ * kept nor backed up, and the replicas would share its directory or each have other data. Swarm mode
+ * allows that, so only a server that cannot replicate its data is refused.
+ */
+export function checkStaysKept(view: StateView, { id, spec }: Mounting, present: NamedSpec): void {
+  if (maxTasks(present) !== 1 || maxTasks(spec) <= 1) return;
+  const service = readService(spec);
+  if (service.data !== "prefer" || !isLoneServer(service)) return;
+  const volume = databaseDirectories(spec)
+    .map(({ mount }) => mount.Source ?? "")
+    .find(name => wouldKeep(view, { id }, name) && homesOf(view, name).length === 1);
+  if (volume === undefined) return;
+  throw rpcError(
+    "failed_precondition",
+    `a second replica of ${spec.Name} would damage its database or start with an empty one, and would end ` +
+      `the backups of volume ${volume}. For failover, add the label ${DATA_LABEL}=standby. ` +
+      `If the data does not matter, add ${DATA_LABEL}=disposable`,
+  );
 }

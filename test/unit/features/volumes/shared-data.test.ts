@@ -234,3 +234,23 @@ t.test("a stack's database without a volume is a problem, and has no backup", as
   const Labels = { ...IN_STACK.Labels, "swarmd.data": "disposable" };
   t.strictSame(await found({}, { Labels }), []);
 });
+
+t.test("a second replica does not end the keeping of a stack's database", async t => {
+  const scaled = async (container: ContainerSpec, more: ServiceSpec = {}, from = 1) => {
+    const cluster = new ProjectCluster();
+    await up(cluster, server("shop_db", EXTERNAL, container, { ...IN_STACK, ...replicas(from) }));
+    await cluster.pass(5).update("db", spec => ({ ...spec, ...replicas(from + 1), ...more }));
+  };
+  await t.rejects(scaled({}), /second replica of shop_db .* backups of volume pgdata/);
+  const data = [{ ...EXTERNAL, Target: "/data" }];
+  for (const container of [
+    { Image: "redis:8", Mounts: data },
+    { Image: "app", Mounts: data },
+    { Image: "mongo:8", Args: ["--replSet", "rs"], Mounts: data },
+    { Image: "example/postgres" },
+    { Mounts: [{ ...EXTERNAL, Source: "pgdata-{{.Task.Slot}}" }] },
+  ])
+    await t.resolves(scaled(container), JSON.stringify(container));
+  await t.resolves(scaled({}, { Labels: { ...IN_STACK.Labels, "swarmd.data": "disposable" } }));
+  await t.resolves(scaled({}, {}, 2), "it was not kept before");
+});
