@@ -13,7 +13,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
 import { formatTable } from "../format/table.ts";
 import { unsavedLines } from "../format/unsaved.ts";
-import { checkKeyPlace } from "../keys/key-place.ts";
+import { checkKeyInput, checkKeyPlace } from "../keys/key-place.ts";
 import type { Volume } from "../volume/lookup.ts";
 import {
   bodyOf,
@@ -41,6 +41,7 @@ export async function setBucket(
 ): Promise<void> {
   const { recoveryFile: path, credentialsFile } = flags;
   checkKeyPlace(path);
+  if (credentialsFile !== undefined) checkKeyInput(credentialsFile);
   const address = given.replace(/(?<=.)\/+$/, "");
   const known = existsSync(path) ? readRecoveryFile(path) : null;
   if (known !== null && known.address !== address) {

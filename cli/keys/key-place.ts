@@ -15,7 +15,22 @@ const USES_FILES = /\bbuild\b|[\s"'[]\.\.?[/:\s"']|PWD/;
 
 /** Throws unless the key file may be written there. Call it before any change. */
 export function checkKeyPlace(path: string): void {
-  const place = publicPlaceOf(path, () => true);
+  refusePlace(
+    path,
+    publicPlaceOf(path, () => true),
+  );
+}
+
+/** Throws if a deployment could send the user's own key file. */
+export function checkKeyInput(path: string): void {
+  refusePlace(path, publicPlaceOf(path, usesFiles, { inCheckouts: false }));
+}
+
+function usesFiles(composeFile: string): boolean {
+  return USES_FILES.test(readFileSync(composeFile, "utf8"));
+}
+
+function refusePlace(path: string, place: string | null): void {
   if (place === null) return;
   const better = `~/${shellWord(basename(path))}`;
   const advice = existsSync(path)
@@ -31,7 +46,7 @@ export function checkKeyPlace(path: string): void {
 export function checkKeyOutput({ streams }: Pick<CliContext, "streams">): void {
   const path = streams.stdout.fd === undefined ? undefined : pathOf(streams.stdout.fd);
   if (path === undefined) return;
-  const place = publicPlaceOf(path, file => USES_FILES.test(readFileSync(file, "utf8")));
+  const place = publicPlaceOf(path, usesFiles);
   if (place === null) return;
   throw new CliError(
     `the output is secret, and must not lie in ${place}. ` +
@@ -53,12 +68,17 @@ function pathOf(fd: number): string | undefined {
  * The project or checkout that has the path, for users. The home directory is neither, even if it is a
  * checkout of dotfiles.
  */
-function publicPlaceOf(path: string, isProject: (composeFile: string) => boolean): string | null {
+function publicPlaceOf(
+  path: string,
+  isProject: (composeFile: string) => boolean,
+  { inCheckouts = true } = {},
+): string | null {
   const [folder, home] = [dirname(realPathOf(path)), realPathOf(homedir())];
   for (let dir = folder; dir !== home && dir !== dirname(dir); dir = dirname(dir)) {
     const files = COMPOSE_NAMES.map(name => join(dir, name)).filter(existsSync);
     if (files.some(isProject)) return `the project ${dir}`;
-    if (existsSync(join(dir, ".git")) && !isIgnored(folder)) return `the git checkout ${dir}`;
+    if (inCheckouts && existsSync(join(dir, ".git")) && !isIgnored(folder))
+      return `the git checkout ${dir}`;
   }
   return null;
 }

@@ -167,3 +167,18 @@ t.test("commands refuse the place before any request", async t => {
   for (const { error } of results) t.match(error?.message, /must not lie in the project/);
   t.strictSame([seen, existsSync(path)], [[], false]);
 });
+
+t.test("a bucket's credentials must not lie where a deployment sends them", async t => {
+  const [home, { socket, seen }] = [aHome(t), await fakeDaemon(t, {})];
+  const set = async (folder: string) => {
+    const path = join(home, folder, "s3.env");
+    writeFileSync(path, "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=b\n");
+    const files = ["--credentials-file", path, "--recovery-file", join(home, "a.recovery")];
+    const args = ["bucket", "set", "s3:https://s3.test/b", ...files];
+    return (await runProgram(socket, args, addBucketCommands)).error?.message;
+  };
+  t.match(await set("shop"), /s3.env is secret, .* project .*Move it to ~\/s3.env/);
+  t.equal(seen.length, 0);
+  for (const folder of ["", "plain", "library"]) await set(folder);
+  t.equal(seen.length, 3);
+});
