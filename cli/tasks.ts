@@ -31,18 +31,19 @@ export async function nameTasks(
   tasks: readonly ApiTask[],
   noResolve: boolean,
 ): Promise<NamedTask[]> {
-  const services = new Map<string, string>();
+  const specs = new Map<string, ApiService["Spec"]>();
   const nodes = new Map<string, string>();
-  if (!noResolve && tasks.length > 0) {
-    for (const service of await client.get<ApiService[]>("/services")) {
-      services.set(service.ID, service.Spec.Name);
-    }
+  const resolves = !noResolve && tasks.length > 0;
+  if (resolves || tasks.some(({ Status }) => Status.PortStatus?.Ports?.length)) {
+    for (const { ID, Spec } of await client.get<ApiService[]>("/services")) specs.set(ID, Spec);
+  }
+  if (resolves) {
     for (const node of await client.get<ApiNode[]>("/nodes")) {
       nodes.set(node.ID, node.Description?.Hostname ?? node.ID);
     }
   }
   const named = tasks.map(task => {
-    const service = services.get(task.ServiceID) ?? task.ServiceID;
+    const service = (resolves ? specs.get(task.ServiceID)?.Name : undefined) ?? task.ServiceID;
     const nodeName = nodes.get(task.NodeID ?? "") ?? task.NodeID ?? "";
     return { task, base: taskName(service, task), nodeName };
   });
@@ -55,7 +56,7 @@ export async function nameTasks(
   return named.map(({ task, base, nodeName }) => {
     const indentedName = base === previous ? ` \\_ ${base}` : base;
     previous = base;
-    return { task, name: base, indentedName, nodeName };
+    return { task, name: base, indentedName, nodeName, spec: specs.get(task.ServiceID) };
   });
 }
 

@@ -1,8 +1,8 @@
-import type { Labels, PortConfig } from "../../src/model/api/service-spec.ts";
+import type { Labels, PortConfig, ServiceSpec } from "../../src/model/api/service-spec.ts";
 import { listedImage } from "../../src/model/service/options/project-files.ts";
 import { addressesAt } from "../../src/model/service/options/publish-address.ts";
 import { readService } from "../../src/model/service/read-service.ts";
-import { completePort, isHostPort, targetKey } from "../../src/model/service/service-port.ts";
+import { isHostPort, targetKey } from "../../src/model/service/service-port.ts";
 import { type DesiredState, isWanted } from "../../src/model/state/task-state.ts";
 import { isWait, waitReason } from "../../src/model/state/wait-reasons.ts";
 import { SPARE_MESSAGE } from "../../src/model/text/spare-task.ts";
@@ -15,16 +15,16 @@ export function formatPorts(ports: readonly PortConfig[], labels?: Labels): stri
   const { publishAddresses } = readService({ Labels: labels ?? {} });
   return ports
     .filter(port => !isHostPort(port) && port.PublishedPort)
-    .map(completePort)
-    .flatMap(({ PublishedPort, TargetPort, Protocol }) => {
-      const addresses = addressesAt(publishAddresses, { TargetPort, PublishedPort });
-      return (addresses.length === 0 ? ["*"] : addresses).map(address => {
-        const host = address.includes(":") ? `[${address}]` : address;
-        return `${host}:${PublishedPort}->${TargetPort}/${Protocol}`;
-      });
-    })
+    .flatMap(port => portTexts(port, addressesAt(publishAddresses, port)))
     .sort()
     .join(", ");
+}
+
+function portTexts(port: PortConfig, addresses: readonly string[]): readonly string[] {
+  return (addresses.length === 0 ? ["*"] : addresses).map(address => {
+    const host = address.includes(":") ? `[${address}]` : address;
+    return `${host}:${port.PublishedPort}->${targetKey(port)}`;
+  });
 }
 
 function portsOf({ Endpoint, Spec }: ApiService): string {
@@ -135,11 +135,14 @@ export interface NamedTask {
   /** The name in a table, where earlier tasks of the slot have ` \_ ` before it. */
   readonly indentedName: string;
   readonly nodeName: string;
+  /** The current spec of its service. Only that has the addresses of ports. */
+  readonly spec: ServiceSpec | undefined;
 }
 
-function hostPorts(task: ApiTask): string {
+function hostPorts({ task, spec }: NamedTask): string {
+  const { publishAddresses } = readService(spec);
   return (task.Status.PortStatus?.Ports ?? [])
-    .map(port => `*:${port.PublishedPort}->${targetKey(port)}`)
+    .flatMap(port => portTexts(port, addressesAt(publishAddresses, port)))
     .join(",");
 }
 
@@ -190,7 +193,7 @@ export function taskColumns(options: TaskColumnOptions): readonly Column<NamedTa
         return text === "" ? "" : `"${text}"`;
       },
     },
-    { name: "Ports", title: "PORTS", of: ({ task }) => hostPorts(task) },
+    { name: "Ports", title: "PORTS", of: hostPorts },
   ];
 }
 
