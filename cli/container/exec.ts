@@ -1,6 +1,7 @@
-import type { ApiClient } from "../client.ts";
+import { type ApiClient, ApiError } from "../client.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, ExitCode, faultText } from "../errors.ts";
+import { POLL_MS } from "../follow.ts";
 import { readEnvFile, variable } from "../variables.ts";
 import { inContainer } from "./missing.ts";
 import { runSession } from "./session.ts";
@@ -14,6 +15,25 @@ export interface ExecFlags {
   readonly tty?: boolean;
   readonly user?: string;
   readonly workdir?: string;
+}
+
+const CONFLICT = 409;
+/** Twice the default limit of a backup's pause. A container that a user has paused fails after that. */
+const PAUSE_PATIENCE_MS = 10_000;
+
+/** Repeats the request while the container is paused, as it is for a backup. */
+async function afterPause<T>(context: CliContext, request: () => Promise<T>): Promise<T> {
+  const untilMs = context.nowMs() + PAUSE_PATIENCE_MS;
+  for (;;) {
+    try {
+      return await request();
+    } catch (error) {
+      const isPaused =
+        error instanceof ApiError && error.status === CONFLICT && /is paused/.test(error.message);
+      if (!isPaused || context.interrupt.aborted || context.nowMs() >= untilMs) throw error;
+    }
+    await context.sleep(POLL_MS);
+  }
 }
 
 /**
@@ -34,7 +54,7 @@ export async function execInTask(
   }
   const attached = flags.detach !== true;
   const fromFiles = (flags.envFile ?? []).flatMap(file => readEnvFile(context, file));
-  const { Id: execId } = await inContainer(client, task, () =>
+  const create = () =>
     client.post<{ readonly Id: string }>(`/containers/${encodeURIComponent(task)}/exec`, {
       AttachStdin: attached && interactive,
       AttachStdout: attached,
@@ -45,8 +65,8 @@ export async function execInTask(
       Privileged: flags.privileged === true,
       User: flags.user ?? "",
       WorkingDir: flags.workdir ?? "",
-    }),
-  );
+    });
+  const { Id: execId } = await inContainer(client, task, () => afterPause(context, create));
   if (!attached) {
     await client.post(`/exec/${execId}/start`, { Detach: true, Tty: tty });
     return;

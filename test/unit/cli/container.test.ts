@@ -5,11 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { pack } from "tar-fs";
+import { ApiError } from "../../../cli/client.ts";
 import { addContainerCommands } from "../../../cli/commands/container.ts";
 import { addServiceReadCommands } from "../../../cli/commands/service-read.ts";
 import { faultText } from "../../../cli/errors.ts";
 import { tarEntries } from "../../../src/images/tar-entries.ts";
-import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { fakeDaemon, inTurn, runProgram } from "../../support/cli-rig.ts";
 import { exactly } from "../../support/exactly.ts";
 import { FakeEngine } from "../../support/fake-engine.ts";
 
@@ -132,4 +133,17 @@ t.test("logs of a service with a terminal are printed as they are", async t => {
     t.equal(error, null);
     t.equal(out, '{"long":\r\n"line"}\r\n');
   }
+});
+
+t.test("exec waits for the end of a short pause", async t => {
+  const message = "Container web.1 is paused, unpause the container before exec";
+  // The fake daemon sends the enumerable fields of an error.
+  const paused = Object.defineProperty(new ApiError(409, message), "message", { enumerable: true });
+  const exec = async (answer: unknown) => {
+    const answers = { "POST /containers/web.1/exec": answer, "POST /exec/e1/start": {} };
+    const { socket } = await fakeDaemon(t, answers);
+    return (await runProgram(socket, ["exec", "-d", "web.1", "true"], addContainerCommands)).error;
+  };
+  t.equal(await exec(inTurn(paused, { Id: "e1" })), null);
+  t.match((await exec(paused))?.message, /is paused/);
 });
