@@ -12,7 +12,8 @@ import { startChecksText } from "./start-checks.ts";
 
 export function lastText({ last, schedule }: BackupRow, nowMs: number): string {
   if (schedule === "off") return "off";
-  return last === null ? "never" : agoText(last.atMs, nowMs);
+  if (last === null) return "never";
+  return `${agoText(last.atMs, nowMs)}${last.hasOldDump ? " (old dump)" : ""}`;
 }
 
 function columnsAt(nowMs: number): readonly Column<BackupRow>[] {
@@ -70,6 +71,10 @@ export async function showStatus(context: CliContext, flags: ListFlags): Promise
 type Outcome = { readonly done: string } | { readonly problem: string };
 
 const OUT_OF_USE: Outcome = { problem: "it is no longer backed up" };
+const OLD_DUMP: Outcome = {
+  problem:
+    "its service did not run, so the backup has only the previous dump. Start it, and back up again",
+};
 
 /** Tells the end of each. Throws if one has a problem. */
 async function followBackups(
@@ -102,12 +107,17 @@ async function followBackups(
 
 /** An empty name means everything. */
 export async function backUp(context: CliContext, volume: string, timeout?: string): Promise<void> {
-  const { backups } = await context.client().own("GET /swarmd/v1/bucket");
+  const { backups, unused = [] } = await context.client().own("GET /swarmd/v1/bucket");
   const names = await context.client().own("POST /swarmd/v1/bucket/backup", { query: { volume } });
-  await followBackups(context, names, timeout, {
+  // A project that is down gets no further backups, but users run this before they give up their hosts.
+  const stale = unused
+    .filter(({ last }) => volume === "" && last?.hasOldDump)
+    .map(({ name }) => name);
+  await followBackups(context, [...names, ...stale], timeout, {
     isOpen: ({ isBusy = false }) => isBusy,
     outcomeOf: async (name, backup) => {
       if (backup?.failure) return { problem: backup.failure.message };
+      if (backup?.last?.hasOldDump) return OLD_DUMP;
       const { unsentAtMs } = backups.find(before => before.name === name) ?? {};
       if (unsentAtMs !== undefined) return uploadOutcome(context, name, unsentAtMs);
       if (backup === undefined || backup.schedule === NOT_IN_USE) return OUT_OF_USE;

@@ -55,7 +55,10 @@ export function Backups(props: Props) {
                 <td>{schedule}</td>
                 <td class="number">
                   {last === null ? "never" : ago(last.atMs, props.nowMs)}{" "}
-                  <small>{last && dateTime(last.atMs)}</small>
+                  <small>
+                    {last && dateTime(last.atMs)}
+                    {last?.hasOldDump && " (old dump)"}
+                  </small>
                 </td>
                 <td class="number">{last && bytes(last.bytes)}</td>
                 <td class="bad">{problem}</td>

@@ -26,7 +26,7 @@ import type { ClusterBackup } from "./cluster-backup.ts";
 import { copiedSource } from "./core/copied-source.ts";
 import { PROJECT_VOLUMES_MAX, projectOf, sampleBytes } from "./core/coverage.ts";
 import { leftOutAfter } from "./core/left-out.ts";
-import { backupPolicyOf, commandsBefore, pauseLimitOf } from "./core/policy.ts";
+import { backupPolicyOf, cannotDump, commandsBefore, pauseLimitOf } from "./core/policy.ts";
 import { projectRecord } from "./core/project-record.ts";
 import { pinnedBackups, restorableOf } from "./core/projects.ts";
 import { writerOf } from "./core/receipts.ts";
@@ -84,6 +84,8 @@ export class BackupRun {
   /** Whether the run has made no copy, because a restore is reading the previous one. */
   #hasYieldedToRestore = false;
   #hasReachedBucket = false;
+  /** The sources whose dump this run has not renewed. */
+  #withOldDump: readonly string[] = [];
 
   /** @param joint - the backup of a project, of which the item is a part. */
   constructor(item: WorkItem, deps: BackupRunDeps, joint?: JointBackup) {
@@ -174,7 +176,14 @@ export class BackupRun {
     await this.#write((row, i) => {
       const generation = this.#rows[i]?.generation ?? 0;
       const { bytes, pauseMs, order } = result;
-      const last = { atMs, bytes: bytes[i] ?? 0, pauseMs, generation, ...(order && { order }) };
+      const last = {
+        atMs,
+        bytes: bytes[i] ?? 0,
+        pauseMs,
+        generation,
+        ...(order && { order }),
+        ...this.#dumpOf(row),
+      };
       // With `isAwaited`, tasks wait for a restore if the volume is lost. A backup sets it, unless a user
       // has given up the data meanwhile, which begins a new generation.
       const isAwaited =
@@ -257,6 +266,9 @@ export class BackupRun {
     if (this.#hasYieldedToRestore) throw failure("a restore reads the previous copy");
     const before = commandsBefore(store.view, nodeId, names);
     if (typeof before === "string") throw failure(before);
+    this.#withOldDump = names.filter(name =>
+      usersOfSource(store.view, name).some(({ service }) => cannotDump(store.view, service)),
+    );
     const { result } = await this.#runJob({ ...job, before }, id, signal);
     if (result?.atMs === undefined || result.bytes.length !== names.length)
       throw failure("the node has backed up other volumes");
@@ -302,8 +314,9 @@ export class BackupRun {
         ended.signal,
       )
       .then(report => {
-        const held = report.isHeld && { unsent: { nodeId, atMs: report.atMs } };
-        return this.#write(() => ({ copy: this.#copyOf(report), ...held }), signal);
+        const held = (row: Backup) =>
+          report.isHeld && { unsent: { nodeId, atMs: report.atMs, ...this.#dumpOf(row) } };
+        return this.#write(row => ({ copy: this.#copyOf(report), ...held(row) }), signal);
       })
       .catch((error: unknown) => {
         joint.leave();
@@ -321,6 +334,10 @@ export class BackupRun {
       ended.abort();
       await conducted;
     }
+  }
+
+  #dumpOf({ id }: Backup): { readonly hasOldDump?: true } {
+    return this.#withOldDump.includes(id) ? { hasOldDump: true } : {};
   }
 
   #copyOf({ atMs, isTogether = false }: Partial<JointReport>): LocalCopy | null {

@@ -88,6 +88,7 @@ export class HeldUploads {
             pauseMs,
             generation: last?.generation ?? 0,
             ...(order && { order }),
+            ...(unsent.hasOldDump && { hasOldDump: true }),
           },
           isAwaited: isAwaited || homesOf(store.view, name).length > 0,
         }),

@@ -25,6 +25,8 @@ export interface BackupView {
     readonly atMs: number;
     readonly bytes: number;
     readonly pauseMs: number;
+    /** A service that makes a dump before each backup did not run, so the data is older than `atMs`. */
+    readonly hasOldDump?: true;
   } | null;
   /** The last attempt, if it has failed. */
   readonly failure: { readonly atMs: number; readonly message: string } | null;

@@ -114,6 +114,8 @@ export interface Backup extends RowMeta {
     readonly generation: number;
     /** The order number in the backup's receipt. STORED(0.3): its backups have none. */
     readonly order?: number;
+    /** A service that makes a dump before each backup did not run, so the data is older than `atMs`. */
+    readonly hasOldDump?: true;
   } | null;
   /** The last attempt, if it has failed. `count` is the number of failures in a row. */
   readonly failure: {
@@ -155,6 +157,8 @@ export interface UnsentCopy {
   readonly atMs: number;
   /** `compose down` has relied on this copy, so it must reach the bucket although no release names it. */
   readonly isBeforeDown?: true;
+  /** As in `Backup.last`. */
+  readonly hasOldDump?: true;
 }
 
 /** The copy of a volume that a backup makes on its node, before it uploads that to the bucket. */

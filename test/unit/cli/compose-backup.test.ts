@@ -1,4 +1,5 @@
 import t, { type Test } from "tap";
+import { backUp, lastText } from "../../../cli/bucket/backups.ts";
 import { ApiError } from "../../../cli/client.ts";
 import { afterBackup, backup, warnOfLostBackup } from "../../../cli/compose/backup.ts";
 import { NO_DATA } from "../../support/cli-answers.ts";
@@ -104,4 +105,26 @@ t.test("a backup with an old dump is no success", async t => {
   const { out, err, error } = await backUp(["shop_db"]);
   t.match(error, { exitCode: 1, message: /shop_db does not run.* previous dump.*Start it/ });
   t.notMatch(out + err, /shop is backed up|warning/);
+});
+
+t.test("volume backup and bucket backup fail with an old dump", async t => {
+  const fresh = { atMs: 0, bytes: 1, pauseMs: 0 };
+  const last = { ...fresh, hasOldDump: true } as const;
+  const backups = [
+    { name: "files", last: fresh },
+    { name: "dump", last },
+  ];
+  const run = async (name: string) => {
+    const { socket } = await fakeDaemon(t, {
+      "GET /swarmd/v1/bucket": { backups, unused: [{ name: "down_dump", last }] },
+      "POST /swarmd/v1/bucket/backup": name === "" ? ["files", "dump"] : [name],
+    });
+    return runProgram(socket, ["backup"], (program, context) => {
+      program.command("backup").action(() => backUp(context, name));
+    });
+  };
+  t.match(await run("files"), { out: "files: backed up", error: null });
+  t.match(await run("dump"), { out: /^$/, error: { message: /^dump: .*previous dump/ } });
+  t.match(await run(""), { out: /^files: .*\n$/, error: { message: /^dump: .*\ndown_dump: / } });
+  t.match(lastText({ name: "dump", service: "db", last }, 0), /ago \(old dump\)$/);
 });

@@ -59,6 +59,12 @@ export function newBackup(id: string, nowMs: number): BackupFields {
   };
 }
 
+export function shownLast(last: Backup["last"]): BackupView["last"] {
+  if (last === null) return null;
+  const { atMs, bytes, pauseMs, hasOldDump } = last;
+  return { atMs, bytes, pauseMs, ...(hasOldDump && { hasOldDump }) };
+}
+
 export function bucketView(view: StateView, nowMs: number, read: ReadDueTimes): BucketView {
   const { address = "", isPaused = false } = bucketOf(view) ?? {};
   const backups = plannedBackups(view, nowMs, read).filter(({ name }) => !hasNoData(view, name));
@@ -98,7 +104,7 @@ function uploadView(view: StateView, bucket: Bucket, row: Backup, nowMs: number)
     service: homesOf(view, name)[0]?.serviceName ?? "",
     schedule: NOT_IN_USE,
     pauseLimitMs: 0,
-    last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
+    last: shownLast(last),
     failure: failure && { atMs: failure.atMs, message: failure.message },
     ...(unsent && { unsentAtMs: unsent.atMs }),
     dueMs: bucket.isPaused ? null : retryMs,
@@ -150,7 +156,7 @@ function backupView(
     service: isCluster ? "" : (usersOfSource(view, name)[0]?.service.spec.Name ?? ""),
     schedule,
     pauseLimitMs,
-    last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
+    last: shownLast(last),
     failure: failure && schedule !== OFF ? { atMs: failure.atMs, message: failure.message } : null,
     dueMs: isScheduled ? dueOf(row, nextDue, zeroIfFuture, changedMs) : null,
     lateAtMs: nextDue(nextDue(lateFromMs)),

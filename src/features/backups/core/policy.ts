@@ -5,6 +5,7 @@ import { BEFORE_LABEL, OFF } from "../../../model/service/options/backup.ts";
 import { readService } from "../../../model/service/read-service.ts";
 import type { ReadDueTimes } from "../../../model/service/schedule.ts";
 import type { Retention } from "../../../model/state/bucket-rows.ts";
+import type { Service } from "../../../model/state/rows.ts";
 import { isWanted } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { isDirectory, readDirectory } from "../../../model/volumes/directories.ts";
@@ -85,10 +86,20 @@ export function safestSchedule(schedules: readonly string[], read: ReadDueTimes)
   return schedules.toSorted((a, b) => longestWaitMs(a) - longestWaitMs(b))[0] ?? OFF;
 }
 
+/** Whether the service makes a dump before each backup, but is stopped. */
+export function cannotDump(view: StateView, { id, spec }: Service): boolean {
+  return (
+    readService(spec).backup.before !== null &&
+    !view
+      .tasksOfService(id)
+      .some(task => isWanted(task.desiredState) && !task.status.isStoppedByHand)
+  );
+}
+
 /**
  * The commands to run before a backup, such as a database dump: one for each service that has
  * `BEFORE_LABEL`. Returns a string with the reason if one cannot run. A stopped service is left out, so
- * that the other volumes still get their backups. Its dump then lacks the last writes (`oldDumpsOf`).
+ * that the other volumes still get their backups. Its dump then lacks the last writes (`cannotDump`).
  */
 export function commandsBefore(
   view: StateView,

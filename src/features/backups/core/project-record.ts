@@ -6,10 +6,11 @@ import type { Release } from "../../../model/state/release-rows.ts";
 import { currentOf, isDown, releasesOf } from "../../../model/state/releases.ts";
 import type { Service, Task } from "../../../model/state/rows.ts";
 import { stackOf } from "../../../model/state/stack-names.ts";
-import { isTerminal, isWanted } from "../../../model/state/task-state.ts";
+import { isTerminal } from "../../../model/state/task-state.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import { specOfTask } from "../../../model/state/view.ts";
 import { outcomeOfJob } from "../../../orchestrator/core/job-outcome.ts";
+import { cannotDump } from "./policy.ts";
 import { restorableOf } from "./projects.ts";
 
 /**
@@ -47,13 +48,7 @@ export function ownServices(view: StateView, stack: string): readonly Service[] 
 /** The stopped services that make a dump before each backup. Their dumps are not renewed. */
 export function oldDumpsOf(view: StateView, stack: string): readonly string[] {
   return ownServices(view, stack)
-    .filter(({ spec }) => readService(spec).backup.before !== null)
-    .filter(
-      ({ id }) =>
-        !view
-          .tasksOfService(id)
-          .some(task => isWanted(task.desiredState) && !task.status.isStoppedByHand),
-    )
+    .filter(service => cannotDump(view, service))
     .map(({ spec }) => spec.Name);
 }
 

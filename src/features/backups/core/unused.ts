@@ -4,6 +4,7 @@ import type { StateView } from "../../../model/state/view.ts";
 import { directoriesWrittenBy, writersOf } from "../../../model/volumes/directories.ts";
 import { homesOf } from "../../../model/volumes/homes.ts";
 import { isInUse } from "../../../model/volumes/listing.ts";
+import { shownLast } from "./bucket-view.ts";
 
 /** The backups of the volumes and directories that a removed service gets again when it returns. */
 export function unusedBackups(view: StateView): readonly UnusedBackup[] {
@@ -22,7 +23,7 @@ export function unusedBackups(view: StateView): readonly UnusedBackup[] {
     return {
       name,
       service,
-      last: last && { atMs: last.atMs, bytes: last.bytes, pauseMs: last.pauseMs },
+      last: shownLast(last),
     };
   });
 }

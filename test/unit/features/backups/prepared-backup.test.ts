@@ -5,10 +5,12 @@ import { RngIdSource } from "../../../../src/base/ids.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { MS_PER_HOUR } from "../../../../src/base/units.ts";
 import { Backups } from "../../../../src/features/backups/backups.ts";
+import { bucketView } from "../../../../src/features/backups/core/bucket-view.ts";
 import { JointPart } from "../../../../src/features/backups/host/joint-part.ts";
 import { projectVolumes } from "../../../../src/features/releases/ops/backups.ts";
 import type { QuestionCarrier } from "../../../../src/model/node/ask.ts";
 import { BUCKET_ID } from "../../../../src/model/state/bucket-rows.ts";
+import { newDueTimesReader } from "../../../../src/orchestrator/due-times.ts";
 import { never } from "../../../support/control-calls.ts";
 import { ProjectCluster } from "../../../support/project-cluster.ts";
 import { elapse } from "../../../support/virtual-run.ts";
@@ -72,6 +74,7 @@ async function shop(t: Test, labels: Record<string, string> = {}) {
   };
   await pass(20);
   return {
+    sim,
     pass,
     request: (how = {}) => sim.call("stack.backUp", { name: "shop", ...how }),
     volumes: () =>
@@ -125,4 +128,27 @@ t.test("a dump is not made ahead of its release", async t => {
   await request({ prepare: true });
   t.equal(await pass(10), "");
   t.strictSame(volumes(), [SAVED, SAVED]);
+});
+
+t.test("the backup of a stopped database records that its dump is old", async t => {
+  const { sim, request, pass } = await shop(t, { "swarmd.backup.before": "dump" });
+  const { store, clock } = sim;
+  const withOldDump = () =>
+    bucketView(store.view, clock.nowMs(), newDueTimesReader())
+      .backups.filter(({ last }) => last?.hasOldDump)
+      .map(({ name }) => name);
+  const tasks = [...store.view.tasksOfService(store.view.serviceByName("shop_db")?.id ?? "")];
+  const setStopped = (stop: { readonly isStoppedByHand?: true }): void => {
+    for (const { id, status } of tasks)
+      store.put({ op: "patch", table: "tasks", id, fields: { status: { ...status, ...stop } } });
+  };
+  setStopped({ isStoppedByHand: true });
+  t.strictSame(withOldDump(), []);
+  await request();
+  await pass(20);
+  setStopped({});
+  t.strictSame(withOldDump(), ["shop_db"], "a start does not renew it");
+  await request();
+  await pass(20);
+  t.strictSame(withOldDump(), []);
 });
