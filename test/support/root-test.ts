@@ -13,6 +13,8 @@ export function rootTest(file: string): Test {
   const options: TestOpts = { name: file };
   const root = new Test(options);
   root.setTimeout(NO_TIMEOUT);
+  // tap names the folder after the program, which is the same in all processes that run at once.
+  root.testdirName += `-${file.replaceAll("/", "-")}`;
   roots.set(file, root);
   return root;
 }
