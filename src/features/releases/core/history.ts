@@ -122,6 +122,33 @@ function unprovenOf({ view, nowMs }: Moment, specs: readonly NamedSpec[]) {
   });
 }
 
+type Unproven = ReturnType<typeof unprovenOf>;
+
+/**
+ * Whether an open release only waits for workers that have exited with 0 and start again, as after Laravel's
+ * `queue:restart`. Its other services do their work by then, and the data may have been migrated for them. So
+ * it is a better way back than the release before it.
+ */
+function onlyAwaitsWorkers(view: StateView, release: Release, unproven: Unproven): boolean {
+  const restarts = (name: string): boolean => {
+    const service = view.serviceByName(name);
+    if (service === undefined || roleOf(view, service) !== "worker") return false;
+    return view
+      .tasksOfService(service.id)
+      .some(task => task.specVersion === service.specVersion && task.status.state === "complete");
+  };
+  // The updates of a switch complete only with the release.
+  const switched = release.switch?.serves === "new" ? release.switch.services : [];
+  return (
+    unproven.some(({ name }) => restarts(name)) &&
+    !release.watched.every(restarts) &&
+    unproven.every(
+      ({ name, progress }) =>
+        progress?.state === "waiting" && (restarts(name) || switched.includes(name)),
+    )
+  );
+}
+
 /**
  * Turns the outside changes into a release, or returns null if there are none. Nobody watches that release,
  * so its state is decided at once: `failed` if a changed service has failed, `replaced` if one is not
@@ -289,10 +316,10 @@ export function appendRelease(
     const { isOpen: isUnjudged, notes = [], isClosing, inMaintenance } = last.sites ?? {};
     const hasDoubt = !isClosing && (notes.length > 0 || inMaintenance !== undefined);
     const awaitsSite = last.state === "deploying" && isUnjudged && hasDoubt;
-    const fields = {
-      state: unproven.length === 0 && !awaitsSite ? "deployed" : "replaced",
-    } as const;
-    changes.push(patchOf("releases", last, fields));
+    const works = unproven.length === 0 || onlyAwaitsWorkers(moment.view, last, unproven);
+    changes.push(
+      patchOf("releases", last, { state: works && !awaitsSite ? "deployed" : "replaced" }),
+    );
   }
   if (last && hasFailedLate(last)) changes.push(patchOf("releases", last, { state: "replaced" }));
   if (last?.state === "down") {

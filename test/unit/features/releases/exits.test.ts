@@ -47,6 +47,32 @@ t.test("an exit with 0 that a restart follows fails no release", async t => {
   }
 });
 
+t.test("a release that only waits for such a restart is the way back of the next one", async t => {
+  for (const [services, way] of [
+    [["web", "worker"], 2],
+    [["worker"], 1],
+  ] as const) {
+    const cluster = new ProjectCluster();
+    const up = (image: string) =>
+      cluster.up(Object.fromEntries(services.map(name => [name, { image }])));
+    await up("app:1");
+    cluster.pass();
+    await up("app:2");
+    end(cluster, "app:2", aStatus("complete"));
+    cluster.pass(3);
+    end(cluster, "app:2", aStatus("complete"));
+    cluster.pass(3);
+    t.match(await cluster.history(), exactly([/deployed/, /deploying/]));
+    cluster.crashing.add("app:3");
+    await up("app:3");
+    t.strictSame(
+      cluster.pass().runs(),
+      services.map(name => `${name} app:${way}`),
+      "a worker alone proves nothing",
+    );
+  }
+});
+
 t.test("the task after such an exit is judged in its place", async t => {
   const cluster = await released({});
   end(cluster, "app:2", aStatus("complete"));
