@@ -1,5 +1,7 @@
+import { isAnswering, type SiteReport } from "../../src/model/answers/service-report.ts";
 import type { ReleaseView } from "../../src/model/answers/stack-views.ts";
 import { keptImageNotes, type StackStatus } from "../../src/model/answers/stack-views.ts";
+import { UNAVAILABLE } from "../../src/model/state/site-check.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
 import { undoCommand } from "../../src/model/text/compose-commands.ts";
 import type { CliContext } from "../context.ts";
@@ -15,6 +17,9 @@ import { lastLines } from "./failure-log.ts";
 import { tellRefusedLookups } from "./forks.ts";
 import { ReleaseProgress } from "./release-progress.ts";
 import { WaitingLogs } from "./waiting-logs.ts";
+
+/** The services of a rollback may run before their sites answer. */
+const RETURN_MS = 10_000;
 
 export interface ReleaseWait extends WaitFlags {
   /** Absent if the leader judges the sites. */
@@ -63,6 +68,7 @@ export function waitForRelease(
   const shown = new ReleaseProgress(stack, context.stdoutIsTty);
   const logs = new WaitingLogs(context, stack);
   let [number, isTold, isFork] = [made, false, false];
+  let returnedAtMs: number | undefined;
   return follow(context, { afterwards, timeout, quiet }, async progress => {
     const { release: found, forkOf } = await readRelease(context, stack, number);
     isFork = forkOf !== undefined;
@@ -71,6 +77,9 @@ export function waitForRelease(
     const release = number === 0 ? undefined : (found ?? undefined);
     const outcome = await watch.poll(release);
     if (outcome.services.length === 0) throw new CliError(`stack ${stack} was removed`);
+    // A rollback between the two requests makes the services of the earlier release look like its own.
+    if (outcome.code === "started" && (await readRelease(context, stack, number)).release?.failure)
+      return new Pending(`${stack} must be ready`);
     await onPoll?.(outcome, release, progress);
     if (release?.failure !== undefined && !isTold) {
       progress.erase();
@@ -92,7 +101,13 @@ export function waitForRelease(
       await logs.show(progress, outcome.services, wait);
     }
     if (outcome.code !== "release-failed") shown.show(progress, outcome, awaitedSites);
-    if (outcome.state === "failed") throw new CliError(endText(stack, release, outcome, wayBack));
+    if (outcome.state === "failed") {
+      const broken = outcome.code === "rolled-back" ? await brokenSites(context, stack) : [];
+      returnedAtMs ??= context.nowMs();
+      if (broken.length > 0 && context.nowMs() - returnedAtMs < RETURN_MS)
+        return new Pending(broken.map(({ text }) => text).join("; "));
+      throw new CliError(endText(stack, release, outcome, { wayBack, broken }));
+    }
     if (outcome.state === "waiting") return pending(stack, outcome, awaitedSites, timeout);
     printWarnings(context, watch, outcome);
     if (onlyStarts) return [];
@@ -111,6 +126,12 @@ function readRelease(context: CliContext, name: string, release: number): Promis
   return context
     .client()
     .own("GET /swarmd/v1/stacks/{name}", { params: { name }, query: { release } });
+}
+
+/** The sites that do not answer, except those in maintenance. */
+async function brokenSites(context: CliContext, stack: string): Promise<readonly SiteReport[]> {
+  const sites = await siteReports(context.client(), { stack }, { patient: true });
+  return sites.filter(site => !isAnswering(site) && site.status !== UNAVAILABLE);
 }
 
 /** The first requests of `waitForRelease` with number 0, for `ApiClient.readAhead`. */
@@ -151,7 +172,7 @@ function endText(
   stack: string,
   release: ReleaseView | undefined,
   outcome: Outcome,
-  wayBack: string,
+  { wayBack, broken }: { readonly wayBack: string; readonly broken: readonly SiteReport[] },
 ): string {
   if (release?.overdue) {
     const { service, reason } = release.overdue;
@@ -186,6 +207,11 @@ function endText(
       `Release ${release.number} has failed. ${stack} ${place} release ${release.returnsTo}.`,
       ...keptImageNotes(release).map(note => `${note}.`),
     );
+    if (broken.length > 0)
+      lines.push(
+        `But ${broken.map(({ text }) => text).join(", and ")}. A rollback does not change volumes, ` +
+          "so look there for what the failed release has left, such as a cache of compiled templates.",
+      );
     if (release.failure?.jobs?.length)
       lines.push(
         "Only the code has returned. It may not work with the data that the jobs have left.",

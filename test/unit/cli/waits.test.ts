@@ -374,6 +374,44 @@ t.test("a command that finds a release open fails with it", async t => {
   t.match(failure(await run(t, up, stuck, "finish")), /shop has not fully returned to release 1/);
 });
 
+t.test("up -d does not take the services of a rollback for those of its release", async t => {
+  const route = `GET ${OWN}/stacks/shop`;
+  const [open, back] = [stack("deploying"), stack("rolled back")] as Record<string, unknown>[];
+  let isBack = false;
+  // The leader rolls back just before it reports the services.
+  const services = () => {
+    isBack = true;
+    return [aReport("shop_web", "working")];
+  };
+  const answers = { [route]: () => (isBack ? back : open)?.[route], ...reporting(services) };
+  const work: Work = [{ ...SAME_RELEASE[0], ...deploys(3), ...answers }, {}, SAME_RELEASE[2]];
+  t.match(failure(await run(t, "compose -f FILE up -d", work)), /Release 3 has failed/);
+});
+
+t.test("a rollback that does not bring a site back says so", async t => {
+  const [open, , afterwards] = SAME_RELEASE;
+  const site = (status: number) => {
+    const condition = status === 200 ? "working" : "failing";
+    const text = `shop.test answers with ${status}`;
+    const report = { site: "shop.test", service: "shop_web", condition, status, text };
+    return { [`GET ${OWN}/reports/sites`]: [report] };
+  };
+  const endOf = async (first: number, later: number) => {
+    const work: Work = [
+      { ...open, ...stack("rolled back"), ...site(first) },
+      site(later),
+      afterwards,
+    ];
+    return failure(await run(t, "compose -f FILE up", work, "finish"));
+  };
+  t.match(
+    await endOf(500, 500),
+    /back at release 1\.\nBut shop\.test answers with 500\. A rollback/,
+  );
+  t.notMatch(await endOf(502, 200), "But", "the site was still starting");
+  t.notMatch(await endOf(503, 503), "But", "the site is in maintenance");
+});
+
 t.test("a repeated rollback does not undo the one that is open", async t => {
   const { socket, seen } = await fakeDaemon(t, { ...deploys(0), ...stack("deploying") });
   await runProgram(socket, ["stack", "rollback", "-d", "shop"], addCommands);
