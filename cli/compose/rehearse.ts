@@ -102,6 +102,10 @@ export async function rehearse(
     context.out(times.text());
     await discard(context, fork);
   }
+  if (!request.Services?.some(runsInRelease))
+    context.out(
+      "The project has no job or hook, so a migration that you start by hand was not tried\n",
+    );
   const but = doubts.length === 0 ? "" : `, but ${doubts.join(", and ")}`;
   context.out(`The rehearsal has passed${but}\n`);
 }

@@ -28,6 +28,7 @@ interface Scene {
   readonly changed?: Record<string, ServiceForm>;
   readonly plan?: Partial<DeployOutcome>;
   readonly isNew?: true;
+  readonly file?: string;
   /** The status of the site in production, and in the fork before and after the release. */
   readonly statuses?: readonly [number, number, number];
   /** The release of the fork that fails. */
@@ -118,7 +119,7 @@ async function up(t: Test, line: string, scene: Scene = {}) {
     get: (_, route) => table[keyOf(route)],
   });
   const { socket, seen } = await fakeDaemon(t, answers);
-  const file = join(t.testdir({ "compose.yaml": FILE }), "compose.yaml");
+  const file = join(t.testdir({ "compose.yaml": scene.file ?? FILE }), "compose.yaml");
   const ran = await runProgram(
     socket,
     ["compose", "-f", file, "up", ...line.split(" ")],
@@ -159,6 +160,13 @@ t.test("production gets the request that has passed, after the fork is gone", as
     "the fork runs only the jobs that production runs",
   );
   t.equal((await up(t, "--rehearse --dry-run")).did, REHEARSED);
+});
+
+t.test("a rehearsal without a job says that it has tried no migration", async t => {
+  const file = FILE.replace(/ {2}migrate:.*/s, "");
+  const { did, out } = await up(t, "--rehearse", { file, changed: { web: {} } });
+  t.equal(did, DEPLOYED);
+  t.match(out, /no job or hook, so a migration .* was not tried\nThe rehearsal has passed/);
 });
 
 t.test("a failure ends the command at once, also with -d", async t => {
