@@ -45,8 +45,6 @@ t.test("a PHP project", { skip: labUnavailable() ?? false, timeout: NO_TIMEOUT }
   const get = (path: string): Promise<string> =>
     side.laptop.exec(["curl", "-fsS", "-H", `Host: ${SITE}`, `http://${side.server.addr}${path}`]);
   const frontPage = () => visit(namespace, SITE);
-  const untilPageHas = (text: string) =>
-    until(`the page has ${text}`, async () => (await frontPage()).body.includes(text));
   const edit = async (file: string, from: string, to: string): Promise<void> => {
     const path = join(side.dir, file);
     await writeFile(path, (await readFile(path, "utf8")).replace(from, to));
@@ -73,58 +71,49 @@ t.test("a PHP project", { skip: labUnavailable() ?? false, timeout: NO_TIMEOUT }
   };
   const receipt = (id: number): Promise<string> =>
     until(`receipt ${id} exists`, () => get(`/storage/${id}.txt`));
-  const untilReleased = () =>
-    until("the release has ended", async () => {
-      const { stdout } = await tryCompose(side, ["history"]);
-      return !/deploying|not proven/.test(stdout);
-    });
+  const migrations = async (): Promise<string> =>
+    (await tryCompose(side, ["exec", "app", "php", "artisan", "migrate:status"])).stdout;
 
   await t.test("the first deployment", async t => {
-    t.match(await follow("The first deployment"), { code: 0, output: /500/ });
-    await untilPageHas("Bookshop");
+    await edit("compose.yaml", "services:\n", `services:\n${blockOf("Migrate in a job", "yaml")}`);
+    await edit("compose.yaml", "  depends_on:\n", `  depends_on:\n${blockOf("Release", "yaml")}`);
+    t.match(await follow("Release"), { code: 0, output: /bookshop is running/ });
     await order("Emma");
-    t.equal(await receipt(1), "Emma", "the worker runs the job");
+    await order("Emma");
+    t.equal(await receipt(2), "Emma", "the worker runs the jobs");
   });
 
-  await t.test("a routine release", async t => {
+  await t.test("a bad migration, and its correction", async t => {
     await edit("config/shop.php", "Bookshop", "Second edition");
-    await addMigration("0002_01_01_000000_add_note", "string('note')->nullable()");
     const statuses = await besideVisitor(frontPage, VISIT_EVERY_MS, async visits => {
-      t.match(await follow("A routine release"), { code: 0, output: /add_note/ });
-      await untilPageHas("Second edition");
-      await untilReleased();
+      await addMigration("0002_01_01_000000_index_books", "unique('book')");
+      t.match(await follow("Release"), { code: 1, output: /Duplicate entry 'Emma'/ });
+      t.match((await frontPage()).body, "Bookshop", "production is unchanged");
+      await addMigration("0002_01_01_000000_index_books", "index('book')");
+      t.match(await follow("Release"), { code: 0, output: /The rehearsal has passed/ });
+      t.match((await frontPage()).body, "Second edition");
       return visits.map(({ status }) => status);
     });
     t.strictSame([...new Set(statuses)], [200], "no request fails");
+    t.match(await migrations(), /index_books.*Ran/);
   });
 
   await t.test("a release in maintenance mode", async t => {
     await edit("config/shop.php", "Second edition", "Third edition");
-    await addMigration("0003_01_01_000000_rename_note", "renameColumn('note', 'remark')");
+    await addMigration("0003_01_01_000000_rename", "renameColumn('updated_at', 'changed_at')");
     const result = await follow("A release in maintenance mode", async line => {
       if (line.includes("artisan down")) await order("Ulysses");
-      if (!line.includes("migrate")) return;
+      if (line !== "swarmd compose up") return;
       t.equal((await frontPage()).status, 503, "the site is closed");
-      await t.rejects(get("/storage/2.txt"), /404/, "the job waits");
+      await t.rejects(get("/storage/3.txt"), /404/, "the job waits");
     });
-    t.match(result, { code: 0, output: /not proven.*rename_note/s });
-    await untilPageHas("Third edition");
-    t.equal(await receipt(2), "Ulysses", "the job runs afterwards");
-    await untilReleased();
-  });
-
-  await t.test("a rehearsal", async t => {
-    const heading = "Try a migration first";
-    await edit("compose.yaml", "services:\n", `services:\n${blockOf(heading, "yaml")}`);
-    await edit("config/shop.php", "Third edition", "Fourth edition");
-    await order("Emma");
-    await addMigration("0004_01_01_000000_index_books", "unique('book')");
-    t.match(await follow(heading), { code: 1, output: /Duplicate entry 'Emma'/ });
-    t.match((await frontPage()).body, "Third edition", "production is unchanged");
-    await addMigration("0004_01_01_000000_index_books", "index('book')");
-    t.match(await follow(heading), { code: 0, output: /The rehearsal has passed/ });
-    await untilPageHas("Fourth edition");
-    const { stdout } = await tryCompose(side, ["exec", "app", "php", "artisan", "migrate:status"]);
-    t.match(stdout, /index_books.*Ran/, "production has the migration");
+    t.match(result, { code: 0, output: /not proven/ });
+    t.match((await frontPage()).body, "Third edition");
+    t.match(await migrations(), /rename.*Ran/);
+    t.equal(await receipt(3), "Ulysses", "the job runs afterwards");
+    await until("the release is proven", async () => {
+      const { stdout } = await tryCompose(side, ["history"]);
+      return !stdout.includes("not proven");
+    });
   });
 });
