@@ -78,8 +78,8 @@ export function waitForRelease(
     const outcome = await watch.poll(release);
     if (outcome.services.length === 0) throw new CliError(`stack ${stack} was removed`);
     // A rollback between the two requests makes the services of the earlier release look like its own.
-    if (outcome.code === "started" && (await readRelease(context, stack, number)).release?.failure)
-      return new Pending(`${stack} must be ready`);
+    const later = outcome.code === "started" ? await readRelease(context, stack, number) : null;
+    if (later?.release?.state === "rolled back") return new Pending(`${stack} must be ready`);
     await onPoll?.(outcome, release, progress);
     if (release?.failure !== undefined && !isTold) {
       progress.erase();
@@ -128,10 +128,12 @@ function readRelease(context: CliContext, name: string, release: number): Promis
     .own("GET /swarmd/v1/stacks/{name}", { params: { name }, query: { release } });
 }
 
-/** The sites that do not answer, except those in maintenance. */
+/** The sites that are known to fail, except those in maintenance. */
 async function brokenSites(context: CliContext, stack: string): Promise<readonly SiteReport[]> {
   const sites = await siteReports(context.client(), { stack }, { patient: true });
-  return sites.filter(site => !isAnswering(site) && site.status !== UNAVAILABLE);
+  return sites.filter(
+    site => !isAnswering(site) && site.condition !== "unknown" && site.status !== UNAVAILABLE,
+  );
 }
 
 /** The first requests of `waitForRelease` with number 0, for `ApiClient.readAhead`. */

@@ -12,6 +12,7 @@ import { SshConnection } from "../../../cli/ssh/connection.ts";
 import { toHttpError } from "../../../src/api/errors.ts";
 import { noLeader } from "../../../src/control/core/errors.ts";
 import type { ServiceCondition } from "../../../src/model/answers/service-report.ts";
+import { conditionOf } from "../../../src/model/state/site-check.ts";
 import {
   aReport,
   EMPTY_SHOP,
@@ -388,10 +389,21 @@ t.test("up -d does not take the services of a rollback for those of its release"
   t.match(failure(await run(t, "compose -f FILE up -d", work)), /Release 3 has failed/);
 });
 
+t.test("up -d without a change succeeds if a failed release has recovered", async t => {
+  const release = {
+    number: 1,
+    state: "failed",
+    failure: { service: "shop_web", reason: "exit 1" },
+  };
+  const answers = { ...stack("deployed"), [`GET ${OWN}/stacks/shop`]: { ...NO_STACK, release } };
+  const work: Work = [{ ...answers, ...deploys(0) }, {}, SAME_RELEASE[2]];
+  t.match(await run(t, "compose -f FILE up -d", work), { error: null, sleeps: 0 });
+});
+
 t.test("a rollback that does not bring a site back says so", async t => {
   const [open, , afterwards] = SAME_RELEASE;
   const site = (status: number) => {
-    const condition = status === 200 ? "working" : "failing";
+    const condition = status === 0 ? "unknown" : conditionOf(status);
     const text = `shop.test answers with ${status}`;
     const report = { site: "shop.test", service: "shop_web", condition, status, text };
     return { [`GET ${OWN}/reports/sites`]: [report] };
@@ -409,6 +421,7 @@ t.test("a rollback that does not bring a site back says so", async t => {
     /back at release 1\.\nBut shop\.test answers with 500\. A rollback/,
   );
   t.notMatch(await endOf(502, 200), "But", "the site was still starting");
+  t.notMatch(await endOf(0, 0), "But", "no host has told");
   t.notMatch(await endOf(503, 503), "But", "the site is in maintenance");
 });
 

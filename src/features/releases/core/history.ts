@@ -133,12 +133,15 @@ function onlyAwaitsWorkers(view: StateView, release: Release, unproven: Unproven
   const restarts = (name: string): boolean => {
     const service = view.serviceByName(name);
     if (service === undefined || roleOf(view, service) !== "worker") return false;
-    return view
+    const states = view
       .tasksOfService(service.id)
-      .some(task => task.specVersion === service.specVersion && task.status.state === "complete");
+      .flatMap(task => (task.specVersion === service.specVersion ? task.status.state : []));
+    return states.includes("complete") && !states.includes("failed");
   };
   // The updates of a switch complete only with the release.
   const switched = release.switch?.serves === "new" ? release.switch.services : [];
+  // Without a switch, nobody asks the sites while a worker is missing.
+  if (release.sites?.isOpen && switched.length === 0) return false;
   return (
     unproven.some(({ name }) => restarts(name)) &&
     !release.watched.every(restarts) &&

@@ -1,9 +1,11 @@
 import t from "tap";
 import type { StackRequest } from "../../../../src/model/answers/stack-request.ts";
 import { withImage } from "../../../../src/model/service/edit-spec.ts";
-import { HOSTS, SiteWorld } from "../../../sim/sites/world.ts";
+import { releasesOf } from "../../../../src/model/state/releases.ts";
+import { HOSTS, SITE, SiteWorld } from "../../../sim/sites/world.ts";
 import { NO_TIMEOUT } from "../../../support/eventually.ts";
-import type { ServiceForm } from "../../../support/project-cluster.ts";
+import { projectSpec, type ServiceForm } from "../../../support/project-cluster.ts";
+import { aStatus } from "../../../support/rows.ts";
 
 /** A site in front of a backend, of which a release starts all new tasks beside the old ones. */
 
@@ -72,6 +74,43 @@ t.test("all replicas of all services change their version together", async t => 
   t.strictSame(shop.served, ["app:1 api:1", "app:2 api:2"]);
   t.strictSame([shop.errorMs, shop.mostTasks, shop.world.imagesOf("api")], [0, 6, only("api:2")]);
 });
+
+t.test(
+  "a release that awaits a worker's restart is a way back only if it has switched",
+  async t => {
+    for (const [more, state] of [
+      [{}, "deployed"],
+      [{ MaySwitch: [] }, "replaced"],
+    ] as const) {
+      const world = await SiteWorld.start();
+      const deploy = (tag: number) => {
+        const site = {
+          image: `app:${tag}`,
+          startsFirst: true,
+          labels: { "swarmd.host": `${SITE}:80` },
+        };
+        const worker = projectSpec("worker", { image: `worker:${tag}` });
+        const Services = [projectSpec("web", site), projectSpec("db", { image: "db:1" }), worker];
+        return world.up({}, { Services, MaySwitch: ["shop_web"], ...more });
+      };
+      await deploy(1);
+      await world.run(30);
+      await deploy(2);
+      for (let exits = 0; exits < 2; exits += 1) {
+        while (!world.imagesOf("worker").running.includes("worker:2")) await world.run(1);
+        await world.run(2);
+        const { view } = world.store;
+        const tasks = view.tasksOfService(view.serviceByName("shop_worker")?.id ?? "");
+        const { id = "" } = tasks.find(({ status }) => status.state === "running") ?? {};
+        world.store.put({ op: "taskStatus", id, status: aStatus("complete", { containerId: id }) });
+      }
+      await world.run(1);
+      t.equal(world.release?.state, "deploying");
+      await deploy(3);
+      t.equal(releasesOf(world.store.view, "shop")[1]?.state, state);
+    }
+  },
+);
 
 t.test("a broken backend that speaks HTTP gets no visitor", async t => {
   for (const [image, reason] of [
