@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { Test, type TestOpts } from "tap";
 import { NO_TIMEOUT } from "./eventually.ts";
 
@@ -13,8 +14,9 @@ export function rootTest(file: string): Test {
   const options: TestOpts = { name: file };
   const root = new Test(options);
   root.setTimeout(NO_TIMEOUT);
-  // tap names the folder after the program, which is the same in all processes that run at once.
-  root.testdirName += `-${file.replaceAll("/", "-")}`;
+  // tap names the folder after the program, which is the same in all processes that run at once. The name
+  // must be short, because tests put sockets there.
+  root.testdirName = resolve(root.testdirName, "..", String(process.pid));
   roots.set(file, root);
   return root;
 }
