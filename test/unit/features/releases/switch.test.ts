@@ -84,7 +84,7 @@ t.test(
     ] as const) {
       const world = await SiteWorld.start();
       const deploy = (tag: number) => {
-        const site = {
+        const site: ServiceForm = {
           image: `app:${tag}`,
           startsFirst: true,
           labels: { "swarmd.host": `${SITE}:80` },
