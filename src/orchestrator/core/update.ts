@@ -281,7 +281,7 @@ function actOnFailures(draft: ServiceDraft, policy: UpdatePolicy, progress: Prog
   const first = failed[0];
   if (first === undefined || policy.failureAction === "continue") return false;
   if (failed.length / total <= policy.maxFailureRatio) return false;
-  const reason = reasonOf(draft.view, first, policy);
+  const reason = reasonOf(draft, first, policy);
   const rollingBack = draft.service.updateStatus?.state === "rollback_started";
   if (rollingBack) setState(draft, "rollback_paused", pausedText("rollback", reason));
   else if (policy.failureAction === "pause") {
@@ -291,7 +291,11 @@ function actOnFailures(draft: ServiceDraft, policy: UpdatePolicy, progress: Prog
 }
 
 /** Why the update failed, for users. The text begins with the words that swarm mode uses. */
-function reasonOf(view: StateView, { task, failure }: SlotResult, policy: UpdatePolicy): string {
+function reasonOf(
+  draft: ServiceDraft,
+  { task, failure }: SlotResult,
+  policy: UpdatePolicy,
+): string {
   if (failure === "site")
     return `failure or early termination of task ${task.id}: ${task.siteFailure}`;
   const seconds = Math.round(policy.deadlineMs / MS_PER_S);
@@ -299,7 +303,16 @@ function reasonOf(view: StateView, { task, failure }: SlotResult, policy: Update
     failure === "ended"
       ? `failure or early termination of task ${task.id}`
       : `task ${task.id} not running after ${seconds}s`;
-  return `${what}: ${taskProblemText(view, task)}`;
+  return `${what}: ${taskProblemText(draft.view, task)}${repetitionText(draft, task)}`;
+}
+
+/** One exit with 0 may be a wish for a restart, so users must learn that it was not the only one. */
+function repetitionText(draft: ServiceDraft, task: Task): string {
+  const { tasks = [] } = draft.slots().find(slot => slot.tasks.includes(task)) ?? {};
+  const exits = tasks.filter(
+    ({ specVersion, status }) => specVersion === task.specVersion && status.state === "complete",
+  );
+  return exits.includes(task) && exits.length > 1 ? ` after each of ${exits.length} starts` : "";
 }
 
 /**

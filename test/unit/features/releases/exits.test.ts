@@ -1,5 +1,6 @@
 import t from "tap";
 import { serviceProblems } from "../../../../src/features/status/core/problems/services.ts";
+import { releasesOf } from "../../../../src/model/state/releases.ts";
 import type { TaskStatus } from "../../../../src/model/state/rows.ts";
 import { exactly } from "../../../support/exactly.ts";
 import { ProjectCluster, projectSpec, type ServiceForm } from "../../../support/project-cluster.ts";
@@ -71,6 +72,15 @@ t.test("a release that only waits for such a restart is the way back of the next
       "a worker alone proves nothing",
     );
   }
+});
+
+t.test("a worker that keeps exiting with 0 fails the release, which says so", async t => {
+  const cluster = await released({});
+  for (let count = 0; count < 3; count += 1) end(cluster, "app:2", aStatus("complete"));
+  t.match(
+    releasesOf(cluster.pass().store.view, "shop").at(-1)?.failure?.reason,
+    /worker.1 .*has exited with code 0 after each of 3 starts$/,
+  );
 });
 
 t.test("the task after such an exit is judged in its place", async t => {
