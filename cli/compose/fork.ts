@@ -1,4 +1,5 @@
 import { MS_PER_S } from "../../src/base/units.ts";
+import { siteUrl } from "../../src/model/answers/edge-view.ts";
 import type { ForkPlan, ForkRequest, ForkView } from "../../src/model/answers/fork-views.ts";
 import { formatBytes } from "../../src/model/service/resources.ts";
 import { scoped, unscoped } from "../../src/model/state/stack-names.ts";
@@ -55,9 +56,16 @@ export async function fork(
   if (shown === null) context.out(planText(plan, request, context.nowMs()));
   // Before the wait, which may fail.
   if (plan.login !== undefined)
-    context.out(`The login of https://${plan.fork.host} is shown only now: ${plan.login}\n`);
+    context.out(`The login of ${plan.fork.host} is shown only now: ${plan.login}\n`);
   await awaitFork(context, name, flags);
-  context.out(usageText(plan.fork, context.nowMs() - startMs));
+  const tookMs = context.nowMs() - startMs;
+  context.out(usageText(plan.fork, await siteUrls(context, plan.fork), tookMs));
+}
+
+async function siteUrls(context: CliContext, { host }: ForkView): Promise<readonly string[]> {
+  if (host === "") return [];
+  const { sites, front } = await context.client().own("GET /swarmd/v1/edge");
+  return sites.filter(site => site.host === host).map(site => siteUrl(site, front));
 }
 
 /** Makes or refreshes a fork, and waits until it works. Throws with the reason if it does not. */
@@ -151,12 +159,16 @@ function planText(plan: ForkPlan, request: ForkRequest, nowMs: number): string {
   return `${lines.join("\n")}\n`;
 }
 
-function usageText({ name, of, host, allowed }: ForkView, tookMs: number): string {
+function usageText(
+  { name, of, allowed }: ForkView,
+  urls: readonly string[],
+  tookMs: number,
+): string {
   const lines = [
     `${name} works, after ${(tookMs / MS_PER_S).toFixed(1)} s. It reaches ` +
       `${allowed.length === 0 ? "nothing outside" : `only ${allowed.join(", ")}`}, ` +
       `but links in its pages and data may still lead your browser to ${of}.`,
-    ...(host === "" ? [] : [`  Its site:        https://${host}`]),
+    ...urls.map(url => `  Its site:        ${url}`),
     `  Run a command:   ${composeCommand(name, "exec SERVICE COMMAND")}`,
     `  Reach a port:    swarmd forward ${scoped(name, "SERVICE")} 8080:PORT`,
     `  Deploy into it:  ${composeCommand(name, "up")}`,
