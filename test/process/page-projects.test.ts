@@ -262,7 +262,9 @@ t.test("the pages follow an outage, and notice silence", { skip: browserBlocker(
     { op: "create", table: "volumes", row: { id: `${nodeId}/pages`, ...pages, kind: "plain" } },
   );
   await browser.go(`#/hosts/${nodeId}`);
+  await page.route("**/prepare-drain", route => route.fulfill({ json: { lack: "w2 lacks a" } }));
   const drain = (await browser.plan("Drain")).join("\n");
+  t.match(drain, /^Tasks would wait for an image: w2 lacks a$/m);
   t.match(drain, /^Stopping: shop_db; web$/m);
   t.match(
     drain,

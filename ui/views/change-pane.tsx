@@ -6,7 +6,7 @@ import { ChangeTable } from "./change-table.tsx";
 /** A change that the user confirms after seeing its plan. */
 export interface Change {
   readonly title: string;
-  /** Reads the cluster, and changes nothing. */
+  /** Changes nothing, except that hosts may fetch images. */
   plan(): Promise<Plan>;
 }
 

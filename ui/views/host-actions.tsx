@@ -43,11 +43,21 @@ function planOf({ id: ref }: FeedNode, availability: Availability): Promise<Node
 function availabilityChange(verb: string, node: FeedNode, Availability: Availability): Change {
   return {
     title: `${verb} ${node.name}`,
-    plan: async () => ({
-      ...taskEffects(await planOf(node, Availability)),
-      make: () => update(node, { Availability }),
-    }),
+    plan: async () => {
+      const { harms = [], ...effects } = taskEffects(await planOf(node, Availability));
+      return {
+        ...effects,
+        harms: [...harms, ...(Availability === "drain" ? await missingImages(node) : [])],
+        make: () => update(node, { Availability }),
+      };
+    },
   };
+}
+
+/** Has the other hosts fetch the images of the node's tasks, without which these could not start there. */
+async function missingImages({ id: ref }: FeedNode): Promise<readonly string[]> {
+  const { lack } = await callOwn("POST /swarmd/v1/nodes/{ref}/prepare-drain", { params: { ref } });
+  return lack === "" ? [] : [`Tasks would wait for an image: ${lack}`];
 }
 
 /** The leader drains the host when the moves are done. */
@@ -79,6 +89,7 @@ function drainWithData(node: FeedNode): Change {
             recreated: [...new Set([...drain.recreated, ...following])],
           }),
           ...stranded.map(name => `${name} will stop on ${node.name}, and start on no other host`),
+          ...(await missingImages(node)),
         ],
         make: () => move(false).then(() => []),
       };
