@@ -73,6 +73,8 @@ export type Values = readonly (number | null)[];
 
 export interface Measured extends Subject {
   readonly values: Values;
+  /** Of a site: the most common paths of its slowest requests. Only an incident stores them. */
+  readonly slowPaths?: string;
 }
 
 export interface Period {

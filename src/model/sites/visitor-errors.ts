@@ -91,7 +91,7 @@ export function presentErrors(traffic: SeenTraffic, ageMs: number): VisitorError
 
 function latestOf(failures: readonly Failure[]): LatestErrors {
   const agoMs = failures.map(failure => failure.agoMs).reduce((a, b) => Math.min(a, b));
-  return { agoMs, paths: failingPaths(failures) };
+  return { agoMs, paths: commonPaths(failures) };
 }
 
 export function visitorErrorsText(service: string, paths: string): string {
@@ -193,11 +193,11 @@ function addedFailures(
 }
 
 /**
- * The most frequent failing paths, such as "/search, /cart". Visitors choose paths, so unusual
+ * The most frequent paths, such as "/search, /cart". Visitors choose paths, so unusual
  * characters are replaced.
  */
-export function failingPaths(failures: readonly Failure[]): string {
-  return [...Map.groupBy(failures, ({ path }) => path)]
+export function commonPaths(requests: readonly { readonly path: string }[]): string {
+  return [...Map.groupBy(requests, ({ path }) => path)]
     .sort(([, a], [, b]) => b.length - a.length)
     .slice(0, PATHS_NAMED)
     .map(([path]) => path.replace(/[^\w/.%~-]/g, "?"))

@@ -1,5 +1,6 @@
-import { addTraffic, NO_TRAFFIC } from "../../../model/node/edge-traffic.ts";
-import type { Values } from "../../../model/node/figures.ts";
+import { addTraffic, FAILED_PATH_CHARS_MAX, NO_TRAFFIC } from "../../../model/node/edge-traffic.ts";
+import type { Measured } from "../../../model/node/figures.ts";
+import { commonPaths } from "../../../model/sites/visitor-errors.ts";
 import type { TrafficSlice } from "./traffic-window.ts";
 
 /** The most response times that are kept from each reading of the proxy. */
@@ -7,11 +8,13 @@ const TIMES_MAX = 200;
 /** The status of a WebSocket, whose duration is not a response time. */
 const SWITCHING_PROTOCOLS = 101;
 
+export type SiteFigures = Pick<Measured, "values" | "slowPaths">;
+
 /** The requests to one site that the history has not recorded yet. */
 export class SiteMinute {
   traffic = NO_TRAFFIC;
   #clientErrors = 0;
-  readonly #timesMs: number[] = [];
+  readonly #times: { readonly ms: number; readonly path: string }[] = [];
 
   add({ sample, ...more }: Omit<TrafficSlice, "open" | "endedAtMs">, clientErrors = 0): void {
     this.#clientErrors += clientErrors;
@@ -20,14 +23,20 @@ export class SiteMinute {
     const kept = sample.filter(
       ({ status }, i) => i % stride === 0 && status !== SWITCHING_PROTOCOLS,
     );
-    this.#timesMs.push(...kept.map(({ durationMs }) => Math.max(0, durationMs)));
+    for (const { durationMs, path } of kept)
+      this.#times.push({ ms: Math.max(0, durationMs), path: path.slice(0, FAILED_PATH_CHARS_MAX) });
   }
 
   /** The history's row: requests, errors, the median and 95th percentile of response times, and 4xx. */
-  values(): Values {
-    const sorted = this.#timesMs.sort((a, b) => a - b);
-    const at = (share: number): number | null =>
-      sorted[Math.ceil(share * sorted.length) - 1] ?? null;
-    return [this.traffic.requests, this.traffic.errors, at(0.5), at(0.95), this.#clientErrors];
+  figures(): SiteFigures {
+    const sorted = this.#times.sort((a, b) => a.ms - b.ms);
+    const from = (share: number): typeof sorted =>
+      sorted.slice(Math.ceil(share * sorted.length) - 1);
+    const [median, slowest] = [from(0.5)[0], from(0.95)];
+    const { requests, errors } = this.traffic;
+    return {
+      values: [requests, errors, median?.ms ?? null, slowest[0]?.ms ?? null, this.#clientErrors],
+      slowPaths: commonPaths(slowest),
+    };
   }
 }

@@ -186,10 +186,10 @@ export class EdgeProxy {
   async takeFigures(): Promise<readonly Measured[]> {
     const minute = this.#settings && (await this.#meter.takeMinute());
     if (minute === null) return [];
-    const sites = minute.map(([name, values]): Measured => {
+    const sites = minute.map(([name, figures]): Measured => {
       const [host = ""] = name.split("/", 1);
       const route = this.#sites.get(host)?.routes.find(({ path }) => host + path === name);
-      return { kind: "site", name, owner: route?.owner ?? "", values };
+      return { kind: "site", name, owner: route?.owner ?? "", ...figures };
     });
     return [{ kind: "proxy", name: "", owner: "", values: [] }, ...sites];
   }

@@ -7,10 +7,9 @@ import {
   TRAFFIC_SITES_MAX,
   type TrafficQuestion,
 } from "../../../model/node/edge-traffic.ts";
-import type { Values } from "../../../model/node/figures.ts";
 import { RequestCounter } from "../core/request-counter.ts";
 import { readSample, type SampledRequest } from "../core/request-log.ts";
-import { SiteMinute } from "../core/site-minute.ts";
+import { type SiteFigures, SiteMinute } from "../core/site-minute.ts";
 import { readOpenRequests, readTraffic } from "../core/traffic.ts";
 import { SLICE_MS, TrafficWindow } from "../core/traffic-window.ts";
 import { readHandover, writeHandover } from "./handover.ts";
@@ -82,7 +81,7 @@ export class TrafficMeter {
   }
 
   /** The sites with requests since the last call, the busiest first. Null before the proxy's first load. */
-  async takeMinute(): Promise<readonly (readonly [string, Values])[] | null> {
+  async takeMinute(): Promise<readonly (readonly [string, SiteFigures])[] | null> {
     if (!this.#hasBegun) return null;
     await this.#updateToNow();
     const taken = [...this.#minutes].sort(
@@ -90,7 +89,7 @@ export class TrafficMeter {
     );
     this.#minutes = new Map();
     this.#handOver();
-    return taken.map(([site, minute]) => [site, minute.values()]);
+    return taken.map(([site, minute]) => [site, minute.figures()]);
   }
 
   /**

@@ -7,8 +7,8 @@ import { CONSEQUENCES } from "../../../model/sites/consequences.ts";
 import { nextHealth, type SiteHealth } from "../../../model/sites/health.ts";
 import { BURST_MS, SETTLING_MS } from "../../../model/sites/thresholds.ts";
 import {
+  commonPaths,
   errorsOfCanary,
-  failingPaths,
   failuresWithin,
   knownShare,
 } from "../../../model/sites/visitor-errors.ts";
@@ -230,7 +230,7 @@ export class UpdateJudge {
     const ageMs = clock.nowMs() - lastStartMs(view, service) - SETTLING_MS;
     const visitors = errorsOfCanary(seen, { ageMs, shareBefore: this.#shareBefore });
     const { state } = nextHealth(undefined, { atMs: clock.monoMs(), visitors });
-    const paths = failingPaths(failuresWithin(seen, ageMs));
+    const paths = commonPaths(failuresWithin(seen, ageMs));
     // The canary also fails if it stays ejected from the reverse proxy's rotation for failing its checks. A
     // shorter time could be due to a backend whose lost host is not noticed yet.
     const ejectedMs = clock.monoMs() - (this.#ejectedAtMs ?? clock.monoMs());

@@ -4,6 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import t from "tap";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { MS_PER_MINUTE } from "../../../../src/base/units.ts";
+import { SiteMinute } from "../../../../src/features/edge/core/site-minute.ts";
 import { noteEvent } from "../../../../src/features/status/core/state-incidents.ts";
 import { IncidentJournal } from "../../../../src/features/status/history/core/incident-journal.ts";
 import { incidentViews } from "../../../../src/features/status/history/core/incident-views.ts";
@@ -105,6 +106,22 @@ t.test("a slow period is one incident for all hosts, with what else was unusual"
       ],
     ],
   );
+});
+
+t.test("a slow period names the paths of its slowest requests", async t => {
+  const host = new HistoryHost(t.testdir());
+  await host.pass(3, minute => {
+    const request = (path: string, durationMs: number) => ({ status: 200, path, durationMs });
+    const sample = [
+      ...Array(40).fill(request("/", 20)),
+      ...Array(minute === 1 ? 5 : 0).fill(request("/report", 4_000)),
+    ];
+    const counted = new SiteMinute();
+    counted.add({ requests: sample.length, errors: 0, sample });
+    return [{ ...site([]), ...counted.figures() }];
+  });
+  const slow = (await host.incidents()).findLast(({ kind }) => kind === "slow");
+  t.equal(slow?.detail, "usually 20 ms; slowest at /report");
 });
 
 t.test("incidents of one subject that begin together are one entry", async t => {

@@ -17,8 +17,8 @@ import {
   TRAFFIC_MS,
 } from "../../../../model/sites/thresholds.ts";
 import {
+  commonPaths,
   errorsSince,
-  failingPaths,
   recentErrors,
   remainingErrors,
   shareOf,
@@ -302,7 +302,7 @@ function errorProblems(
   if (level === null || isFromStop(view, service, seen, nowMs)) return [];
   const { id, spec } = service;
   const blamed = releaseToBlame(view, service, seen, nowMs);
-  const paths = failingPaths(seen.failures);
+  const paths = commonPaths(seen.failures);
   const logs = `swarmd logs --since ${TRAFFIC_MINUTES}m ${spec.Name}`;
   const facts = [
     `${errorShare(seen)} of its ${plural(seen.requests, "request")} in the last ${TRAFFIC_MINUTES} minutes ` +

@@ -96,7 +96,7 @@ export class Unusual {
   }
 
   find(measured: Measured): readonly Occurrence[] {
-    const { kind, owner, values } = measured;
+    const { kind, owner, values, slowPaths } = measured;
     const key = subjectKey(measured);
     const usuals = this.#usualOf(key);
     const found: Occurrence[] = [];
@@ -116,7 +116,10 @@ export class Unusual {
       if (!isUnusual) return;
       const text = rule.text(measured.name, figureText(value, unit));
       // A count, which has no unit, is shown without its usual value.
-      const detail = known === undefined || unit === "" ? "" : `usually ${figureText(known, unit)}`;
+      const detail = [
+        ...(known === undefined || unit === "" ? [] : [`usually ${figureText(known, unit)}`]),
+        ...(rule.kind === "slow" && slowPaths ? [`slowest at ${slowPaths}`] : []),
+      ].join("; ");
       found.push({
         topic: `${name}/${key}`,
         kind: rule.kind,
