@@ -146,7 +146,9 @@ async function measure(own: Side, sides: readonly Side[], rounds: number): Promi
     const failed = releases.map(
       ({ visits }) => `${visits.filter(({ status }) => status !== 200).length} of ${visits.length}`,
     );
-    console.log(`${side.name}:\n  failed requests: ${failed.join(", ")}`);
+    const visits = releases.flatMap(one => one.visits);
+    const total = `${visits.filter(({ status }) => status !== 200).length} of ${visits.length}`;
+    console.log(`${side.name}:\n  failed requests: ${failed.join(", ")}; in all ${total}`);
     if (isOurs(side)) console.log(`  lines: ${releases.map(one => one.lines.length).join(", ")}`);
     for (const name of Object.keys(releases[0]?.times ?? {}))
       console.log(`  ${name}: ${summary(releases.map(one => Number(one.times[name]) / MS_PER_S))}`);

@@ -10,28 +10,31 @@ import { followersOf, leaderOf } from "../support/e2e.ts";
 import { deployDns, Outside, startResolvers } from "../support/edge/name-servers.ts";
 import { eventually } from "../support/eventually.ts";
 import { loadNow, readMachine } from "./cluster/machine.ts";
+import { readCount } from "./flags.ts";
 import { attachDesk, startVisitors } from "./visitor/desk.ts";
 import { DOORS, recordsOfDoors, startBalancers } from "./visitor/doors.ts";
 import { pictureOf } from "./visitor/picture.ts";
 import { deployShop, importCertificates } from "./visitor/shop.ts";
-import { outageOf, PATIENCE_MS, type Visit } from "./visitor/visitors.ts";
+import { COLUMNS, type Cut, cutTable, keyOf, middleCut, summaryTable } from "./visitor/table.ts";
+import { PATIENCE_MS, type Visit } from "./visitor/visitors.ts";
 
 const LAB_DIR = join(tmpdir(), "swarmd-visitor-bench");
 const WATCH_S = 180;
-const HELP = `usage: npm run bench -- visitor [--picture FILE] [--lab DIR]
+const HELP = `usage: npm run bench -- visitor [--cuts N] [--picture FILE] [--lab DIR]
 
 Three managers on this machine, as root, run a shop whose PostgreSQL has a standby. Chromium, Firefox and
 curl write to it through each front door, and give up after ${PATIENCE_MS / MS_PER_S} s.
 The host with the leader and the database loses power for ${WATCH_S} s.
 
-  --picture FILE  draws the visits as SVG
+  --cuts N        power cuts, each in a new lab (1)
+  --picture FILE  draws the visits of the median cut as SVG
   --lab DIR       directory of the lab it makes and removes (${LAB_DIR})
 `;
 const CURL_TIMEOUT = 28;
 const LONG = { timeoutMs: 600_000, everyMs: 1_000 };
 /** Before a cut, every visit has succeeded for this long. */
 const HEALTHY_MS = 15_000;
-const COLUMNS = ["chromium new", "firefox new", "curl new", "chromium open", "firefox open"];
+const SPARE_LABS = 2;
 const PICTURED = {
   records: "An A record for each host",
   unbound: "examples/dns",
@@ -43,6 +46,7 @@ export async function benchVisitor(argv: readonly string[]): Promise<number> {
   const { values } = parseArgs({
     args: [...argv],
     options: {
+      cuts: { type: "string", default: "1" },
       picture: { type: "string" },
       lab: { type: "string", default: LAB_DIR },
       help: { type: "boolean", short: "h", default: false },
@@ -52,23 +56,52 @@ export async function benchVisitor(argv: readonly string[]): Promise<number> {
     console.log(HELP);
     return 0;
   }
+  const count = readCount("cuts", values.cuts);
   console.log(Object.values(await readMachine("of the lab")).join("; "));
-  const lab = Lab.open(values.lab);
-  await inLab(lab, outside => measure(lab, outside, values.picture));
+  const [lab, swarmdBin] = [Lab.open(values.lab), await buildSwarmd()];
+  const cuts: Cut[] = [];
+  // Each cut has a new lab, because a database fails over by itself only once in an hour.
+  for (let labs = 0; cuts.length < count; labs += 1) {
+    if (labs - cuts.length > SPARE_LABS)
+      throw new Error("the leader keeps changing before the cut");
+    const cut = await inLab(lab, swarmdBin, outside => measure(lab, outside));
+    if (cut === null) {
+      console.log("\nThe leader has changed before the cut, so this lab does not count");
+      continue;
+    }
+    cuts.push(cut);
+    console.log(
+      `\nCut ${cuts.length}: time until all writes succeed; ${loadNow()}\n\n${cutTable(cut)}`,
+    );
+    // A later cut that fails must not take the results of the earlier ones with it.
+    if (cuts.length > 1)
+      console.log(`\nMedian / worst of ${cuts.length} cuts\n\n${summaryTable(cuts)}`);
+    if (values.picture !== undefined) await draw(values.picture, middleCut(cuts) ?? cut);
+  }
   return 0;
 }
 
-async function inLab(lab: Lab, use: (outside: Outside) => Promise<void>): Promise<void> {
+function draw(file: string, { visits, cutMs }: Cut): Promise<void> {
+  const rowOf = (door: string) => visits.filter(one => keyOf(one) === `${door} chromium new`);
+  const rows = Object.entries(PICTURED).map(([door, title]) => [title, rowOf(door)] as const);
+  return writeFile(file, pictureOf(new Map(rows), cutMs));
+}
+
+async function inLab<T>(
+  lab: Lab,
+  swarmdBin: string,
+  use: (outside: Outside) => Promise<T>,
+): Promise<T> {
   await lab.down();
   try {
-    await lab.up({ managers: 3, workers: 0, swarmdBin: await buildSwarmd() });
+    await lab.up({ managers: 3, workers: 0, swarmdBin });
     const outside = await Outside.open(lab);
     try {
       for (const name of ["postgres", "nodejs-pg"] as const)
         await publishProgram(name, lab.host("m1"), name);
       await attachDesk(lab);
       await startBalancers(outside, lab.hosts());
-      await use(outside);
+      return await use(outside);
     } finally {
       outside.stop();
     }
@@ -77,7 +110,8 @@ async function inLab(lab: Lab, use: (outside: Outside) => Promise<void>): Promis
   }
 }
 
-async function measure(lab: Lab, outside: Outside, picture: string | undefined): Promise<void> {
+/** Null if the database's host is not the leader when all is ready. */
+async function measure(lab: Lab, outside: Outside): Promise<Cut | null> {
   const hosts = lab.hosts();
   await lab.host("m1").swarmd(["edge", "on", "--no-certificates"], LONG);
   const root = await importCertificates(lab.host("m1"), outside);
@@ -88,19 +122,8 @@ async function measure(lab: Lab, outside: Outside, picture: string | undefined):
   await deployShop(lab, "shop", { home: leader, standby });
   const { visits, stop } = await startVisitors(lab, outside, Object.keys(DOORS), root);
   await untilHealthy(visits, Object.keys(DOORS).length * COLUMNS.length);
-  if ((await leaderOf(lab)).name !== leader.name)
-    throw new Error("the leader has changed: run it again");
-  const cutMs = await measureCut(lab, leader, visits);
-  if (picture !== undefined) {
-    const rowOf = (door: string) => visits.filter(one => keyOf(one) === `${door} chromium new`);
-    const rows = Object.entries(PICTURED).map(([door, title]) => [title, rowOf(door)] as const);
-    await writeFile(picture, pictureOf(new Map(rows), cutMs));
-  }
-  stop();
-}
-
-function keyOf({ door, client, kind }: Visit): string {
-  return `${door} ${client} ${kind}`;
+  if ((await leaderOf(lab)).name !== leader.name) return null;
+  return measureCut(lab, leader, visits).finally(stop);
 }
 
 async function untilHealthy(visits: readonly Visit[], kinds: number): Promise<void> {
@@ -117,8 +140,7 @@ async function untilHealthy(visits: readonly Visit[], kinds: number): Promise<vo
   await eventually(check, { what: "all visitors can write", ...LONG, timeoutMs: 300_000 });
 }
 
-/** Prints a table, and returns the time of the cut. */
-async function measureCut(lab: Lab, victim: LabHost, visits: readonly Visit[]): Promise<number> {
+async function measureCut(lab: Lab, victim: LabHost, visits: readonly Visit[]): Promise<Cut> {
   const cutMs = Date.now();
   const untilMs = cutMs + WATCH_S * MS_PER_S;
   await victim.poweroff();
@@ -129,25 +151,5 @@ async function measureCut(lab: Lab, victim: LabHost, visits: readonly Visit[]): 
     what: "the time is over",
     ...LONG,
   });
-  const watched = Map.groupBy(
-    visits.filter(({ startMs, endMs }) => endMs > cutMs && startMs < untilMs),
-    keyOf,
-  );
-  const cellOf = (own: readonly Visit[] = []): string => {
-    if (own.length === 0) return "";
-    const outage = outageOf(own, cutMs, untilMs);
-    if (outage !== null) {
-      const later = outage.laterFailures === 0 ? "" : ` (${outage.laterFailures} failed later)`;
-      return `${(outage.ms / MS_PER_S).toFixed(0)} s${later}`;
-    }
-    const late = own.filter(({ startMs }) => startMs > (cutMs + untilMs) / 2);
-    return `${((100 * late.filter(({ isGood }) => !isGood).length) / late.length).toFixed(0)}% still fail`;
-  };
-  console.log(`\nTime until all writes succeed; ${loadNow()}\n`);
-  console.log(`| front door | ${COLUMNS.join(" | ")} |\n|${"---|".repeat(COLUMNS.length + 1)}`);
-  for (const [door, name] of Object.entries(DOORS)) {
-    const cells = COLUMNS.map(column => cellOf(watched.get(`${door} ${column}`)));
-    if (cells.some(cell => cell !== "")) console.log(`| ${name} | ${cells.join(" | ")} |`);
-  }
-  return cutMs;
+  return { cutMs, untilMs, visits: [...visits] };
 }

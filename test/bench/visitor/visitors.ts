@@ -24,7 +24,8 @@ export function openNames(door: string): readonly string[] {
 
 /**
  * A new visitor is a new host name, for which the browser has neither an address nor a connection. All these
- * names are aliases of one, so they share the resolver's cache. An open page keeps its name, with HTTP/2.
+ * names are aliases of one, so they share the resolver's cache. An open page keeps its name and
+ * its connection, which has HTTP/2 only with HAProxy 3.0 or newer.
  */
 export function pageOf(client: string, doors: readonly string[]): string {
   const open = doors.flatMap(door => openNames(door).map(name => [door, name]));
