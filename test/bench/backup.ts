@@ -27,7 +27,9 @@ docker unpause, restic backup; and restic restore, sync, docker stop, docker sta
 `;
 const FILE_MB = 20;
 const WAIT = { timeoutMs: 900_000, everyMs: 100 };
-const IDLE = ["swarmd/app:1", "sh", "-c", "trap exit TERM; sleep 86400 & wait"];
+/** The files keep changing during the first copy. Otherwise swarmd's journal leaves nothing for its pause. */
+const TOUCH_FILES = "trap exit TERM; while :; do touch -c /data/*; sleep 0.1 & wait; done";
+const WRITER = ["swarmd/app:1", "sh", "-c", TOUCH_FILES];
 const RSYNC = "rsync -aHAX --numeric-ids --delete --inplace --no-whole-file --modify-window=-1";
 
 interface Trial {
@@ -91,7 +93,7 @@ async function compare(
       "0s",
     ],
     ...["--label", "swarmd.backup=@yearly", "--constraint", "node.hostname==m2"],
-    ...["--mount", "source=data,target=/data", ...IDLE],
+    ...["--mount", "source=data,target=/data", ...WRITER],
   ]);
   await host.docker([
     "run",
@@ -102,7 +104,7 @@ async function compare(
     "hand:/data",
     "--entrypoint",
     "",
-    ...IDLE,
+    ...WRITER,
   ]);
   const files = [
     "--credentials-file",
@@ -126,7 +128,7 @@ async function compare(
   const root = (await host.docker(["info", "-f", "{{.DockerRootDir}}"])).trim();
   const fill = (volume: string): Promise<string> =>
     shell(`for i in $(seq ${Math.ceil(mb / FILE_MB)}); do head -c ${FILE_MB}000000 /dev/urandom >${volume}/_data/$i; done
-      sync -f .; touch ${volume}/_data/*`);
+      sync -f .`);
   await shell("restic -q init");
   const [own, byHand]: [Trial[], Trial[]] = [[], []];
   for (let round = 0; round < rounds; round += 1) {
