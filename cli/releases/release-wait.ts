@@ -220,6 +220,7 @@ function endText(
       );
   } else if (release?.state === "failed") {
     lines.push(`Release ${release.number} has failed, and its services stay as they are.`);
+    if (release.origin === "rollback" && wayBack !== "") lines.push(wayBack);
   }
   const { failure, hasDataOf, savedAtMs, dataAtMs, otherCode } = release ?? {};
   if (failure && savedAtMs !== undefined && dataAtMs === undefined) {

@@ -50,6 +50,22 @@ t.test("a release that fails at its proxy shows the log of the changed service",
   t.match(error?.message, /as they are.\nSee the logs: swarmd logs shop_web$/);
 });
 
+t.test("a rollback that fails says how to undo it", async t => {
+  const failure = { service: "shop_web", reason: "exit code 1" };
+  const { socket } = await fakeDaemon(t, {
+    "GET /swarmd/v1/stacks/shop": {
+      release: { number: 3, origin: "rollback", state: "failed", atMs: 0, failure },
+    },
+    "GET /swarmd/v1/reports/services": [{ id: "web", name: "shop_web", condition: "working" }],
+    "GET /tasks": [],
+  });
+  const wait = { isRollback: true, wayBack: "To undo this: …" };
+  const { error } = await runProgram(socket, [], (program, context) => {
+    program.action(async () => void (await waitForRelease(context, "shop", 3, wait)));
+  });
+  t.match(error?.message, /as they are.\nTo undo this: …\n/);
+});
+
 t.test("a release whose visitors keep getting errors fails the command", async t => {
   const blame = { service: "shop_nginx", reason: "visitors of shop_nginx get errors" };
   const release = { number: 2, state: "deployed", atMs: 0, blame, suspects: ["shop_api"] };

@@ -76,7 +76,13 @@ function releaseFinding(
   const command = `swarmd stack ps ${stack}`;
   // The services of an unproven release work, and no command has reported the failure of its site.
   if (state === "failed" && (isUnproven(release) || !isWorking(view, release, nowMs)))
-    return { level: "urgent", text: `${name} failed`, detail, command };
+    return {
+      level: "urgent",
+      text: `${name} failed`,
+      detail,
+      command,
+      ...undoOfRollback(view, release, detail),
+    };
   if (awaitsProof(release)) return unprovenFinding(view, release);
   if (state !== "rolled back") return turnedAwayFinding(view, release);
   const broken = release.watched.filter(service =>
@@ -90,6 +96,16 @@ function releaseFinding(
     text: `${name} was rolled back, and release ${returnsTo} fails too`,
     detail: [detail, ...remedies.sentences].join(". "),
     command: remedies.command,
+  };
+}
+
+/** Nothing undoes a failed rollback by itself, although the release that it has left may still work. */
+function undoOfRollback(view: StateView, release: Release, cause: string): Partial<Finding> {
+  const left = release.origin === "rollback" && fallbackOf(releasesOf(view, release.stack));
+  if (!left) return {};
+  return {
+    detail: `${cause}. If the old version cannot read the data, deploy release ${left.number} again`,
+    command: rollbackCommand(left),
   };
 }
 

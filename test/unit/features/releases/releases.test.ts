@@ -239,6 +239,20 @@ t.test("a stack deploy that fails stays, and nothing returns to it", async t => 
   t.strictSame(problems(), []);
 });
 
+t.test("a rollback that fails names the release that has worked", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ web: { image: "web:1" } });
+  await cluster.pass().up({ web: { image: "web:2" } });
+  cluster.pass().crashing.add("web:1");
+  await cluster.rollBack();
+  t.match(
+    releaseProblems(cluster.pass().store.view, cluster.clock.nowMs()),
+    exactly([{ text: "Release 3 of shop failed", command: "swarmd stack rollback shop 2" }]),
+  );
+  await cluster.rollBack();
+  t.strictSame(cluster.pass().runs(), ["web web:2"], "the command's advice has no number");
+});
+
 t.test("a service that follows its load is ready with the replicas that it has", async t => {
   const cluster = new ProjectCluster();
   const labels = {
