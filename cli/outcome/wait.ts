@@ -19,9 +19,11 @@ export function awaitOutcome(
   wait: Wait,
 ): Promise<void> {
   const watch = new OutcomeWatch(context, operation, operation);
+  let last: Outcome | undefined;
   return follow(context, wait, async progress => {
     const outcome = await watch.poll();
-    if (operation.stack !== undefined) tellProgress(progress, operation.stack, outcome);
+    if (operation.stack !== undefined) tellProgress(progress, operation.stack, outcome, last);
+    last = outcome;
     if (outcome.state === "succeeded") return printWarnings(context, watch, outcome);
     const causes = causesOf(outcome);
     if (outcome.state === "waiting") return new Pending(causes.map(findingText).join("; "));
@@ -55,11 +57,15 @@ export function progressLine(stack: string, { service, state, text }: Finding): 
 }
 
 /** Prints a line for each service and site of a stack whose state has changed. */
-function tellProgress(progress: Progress, stack: string, outcome: Outcome): void {
+function tellProgress(progress: Progress, stack: string, outcome: Outcome, last?: Outcome): void {
   for (const service of outcome.services)
     if (service.code !== "removed" && service.code !== "overdue")
       progress.tell(progressLine(stack, service), service.service);
   for (const { state, text } of outcome.sites) if (state === "waiting") progress.tell(text);
+  // Otherwise the last line of a command that succeeds would say that a site gives no answer.
+  if (outcome.state === "succeeded" && outcome.sites.length === 0)
+    for (const { service } of last?.sites ?? [])
+      progress.tell(`${unscoped(stack, service)}: its site answers`);
 }
 
 /** Names what does not work after an operation that has succeeded. */
