@@ -156,6 +156,28 @@ t.test("errors of a fifth of few visitors name the release, which stays", async 
   t.ok(second && second.errors >= 10, JSON.stringify(second));
 });
 
+t.test(
+  "errors that a release has ended are only a note, and those that go on a problem",
+  async t => {
+    for (const [status, expected] of [
+      [200, { level: "note", text: "Visitors of shop_web got errors until release 2" }],
+      [500, { level: "warning", text: "Visitors of shop_web get errors" }],
+    ] as const) {
+      const world = await shop(0, "app:search");
+      world.visitors = () => {
+        for (const path of ["/", "/", "/search"])
+          world.visit(`visitor ${world.statuses.length % 20}`, path);
+      };
+      await world.run(60);
+      world.programs.set("app:2", ({ path }) => (path === "/search" ? status : 200));
+      await world.deploy({ image: "app:2", startsFirst: true });
+      await world.run(50);
+      const problems = (await world.problems()).map(({ level, text }) => ({ level, text }));
+    t.strictSame(problems, [expected]);
+    }
+  },
+);
+
 t.test("a release waits while visitors get new errors, and is blamed if they last", async t => {
   const reason = "visitors of shop_web get errors, most at /search";
   for (const [brokenS, clients, blame] of [

@@ -9,7 +9,9 @@ import { isStopped } from "../../../../model/service/stopping.ts";
 import { CONSEQUENCES } from "../../../../model/sites/consequences.ts";
 import { nextHealth } from "../../../../model/sites/health.ts";
 import {
+  HANDOVER_MS,
   LASTING_ERRORS_MS,
+  PAUSE_MS,
   SETTLING_MS,
   SUSPECTED_MS,
   SUSPECTED_SHARE,
@@ -24,6 +26,7 @@ import {
   shareOf,
 } from "../../../../model/sites/visitor-errors.ts";
 import { hasCondition } from "../../../../model/state/conditions.ts";
+import type { Release } from "../../../../model/state/release-rows.ts";
 import { awaitsProof, releasesOf } from "../../../../model/state/releases.ts";
 import type { Service, Task } from "../../../../model/state/rows.ts";
 import { isServing } from "../../../../model/state/serving.ts";
@@ -183,6 +186,20 @@ function isFromStop(
   return failures.length > 0 && failures.every(({ agoMs }) => agoMs >= ageMs);
 }
 
+/** The release that has ended the errors: they began before it, and its tasks have given none so far. */
+function correctionOf(
+  view: StateView,
+  service: Service,
+  { failures }: SeenTraffic,
+  nowMs: number,
+): Release | null {
+  const release = releasesOf(view, stackOf(service.spec.Labels)).at(-1);
+  if (release?.state !== "deployed" || awaitsProof(release)) return null;
+  const quietMs = Math.max(PAUSE_MS, nowMs - lastStartMs(view, service) - HANDOVER_MS);
+  const wereEarlier = failures.some(({ agoMs }) => agoMs > nowMs - release.createdAtMs);
+  return wereEarlier && failures.every(({ agoMs }) => agoMs >= quietMs) ? release : null;
+}
+
 /**
  * Whether visitors are waiting for a replacement task. The old task still counts as running while it
  * stops.
@@ -310,12 +327,16 @@ function errorProblems(
     ...(blamed ? [`See ${logs}, or go back to release ${blamed.before.number}`] : []),
     ...failedReturnNotes(view, service, seen, nowMs),
   ];
+  const correction = correctionOf(view, service, seen, nowMs);
+  const since = blamed ? ` since release ${blamed.release.number}` : "";
   return [
     {
       key: `errors/${id}`,
       kind,
-      level,
-      text: `Visitors of ${spec.Name} get errors${blamed ? ` since release ${blamed.release.number}` : ""}`,
+      level: correction ? "note" : level,
+      text: correction
+        ? `Visitors of ${spec.Name} got errors until release ${correction.number}`
+        : `Visitors of ${spec.Name} get errors${since}`,
       detail: facts.join(". "),
       command: blamed ? rollbackCommand(blamed.before) : logs,
       link: `#/services/${id}`,
