@@ -173,7 +173,7 @@ t.test(
       await world.deploy({ image: "app:2", startsFirst: true });
       await world.run(50);
       const problems = (await world.problems()).map(({ level, text }) => ({ level, text }));
-    t.strictSame(problems, [expected]);
+      t.strictSame(problems, [expected]);
     }
   },
 );
