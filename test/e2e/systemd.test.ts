@@ -11,7 +11,6 @@ import { eventually, NO_TIMEOUT } from "../support/eventually.ts";
 import {
   installOnLaptop,
   LIST_VOLUMES,
-  LOOP_DEVICES,
   PACKAGED_NODE as NODE,
   serversUnavailable,
 } from "../support/servers.ts";
@@ -61,7 +60,6 @@ t.test("the daemon under systemd", { skip: serversUnavailable() ?? false }, asyn
     });
   const swarmd = (...args: string[]): Promise<string> => manager.exec(["swarmd", ...args]);
   await connectByWireGuard(lab.hosts);
-  for (const host of lab.hosts) await host.sh(LOOP_DEVICES);
   const targets = lab.hosts.map(({ addr }) => `root@${addr}`);
   await onLaptop(program, "up", "--yes", "--network", `${VPN}.0/24`, ...targets);
   const images = join(lab.dir, "images.tar");

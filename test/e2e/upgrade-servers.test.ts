@@ -12,7 +12,6 @@ import {
   installOnLaptop,
   interrupt,
   LIST_VOLUMES,
-  LOOP_DEVICES,
   PACKAGED_NODE,
   serversUnavailable,
 } from "../support/servers.ts";
@@ -50,7 +49,6 @@ async function clusterOf(t: Test, version: string, managers: number) {
   const onLaptop = (...command: string[]) => must("laptop", lab.laptopCommand(command), options);
   const swarmd = (...args: string[]) => lab.onLaptop([program, ...args], options);
   const targets = lab.hosts.map(({ addr }) => `root@${addr}`);
-  for (const host of lab.hosts) await host.sh(LOOP_DEVICES);
   await onLaptop(join(old, "bin/swarmd"), "up", "--yes", "--package", old, ...targets);
   const images = join(lab.dir, "images.tar");
   await writeImages(images);

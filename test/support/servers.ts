@@ -12,9 +12,6 @@ import { eventually } from "./eventually.ts";
 const TIMEOUT_MS = 900_000;
 
 export const PACKAGED_NODE = "/usr/lib/swarmd/bin/node";
-/** The servers of the lab have no udev, and a standby's pool needs these devices. */
-export const LOOP_DEVICES =
-  "mknod /dev/loop-control c 10 237; for i in $(seq 0 63); do mknod /dev/loop$i b 7 $i; done";
 /** A script of Node.js that prints the volumes, because the servers have no curl. */
 export const LIST_VOLUMES = `http.get({ socketPath: "/run/swarmd/swarmd.sock", path: "/swarmd/v1/volumes" },
   body => body.pipe(process.stdout))`;

@@ -44,6 +44,9 @@ for device in null zero full random urandom tty fuse net/tun; do
     mount --bind "/dev/$device" "$root/dev/$device"
   fi
 done
+# A standby's pool needs loop devices, and no udev makes their files here.
+mknod -m 600 "$root/dev/loop-control" c 10 237
+for number in $(seq 0 63); do mknod -m 600 "$root/dev/loop$number" b 7 "$number"; done
 mkdir "$root/dev/shm" "$root/dev/pts"
 mount -t devpts -o newinstance,ptmxmode=0666,mode=620,gid=5 devpts "$root/dev/pts"
 ln -s pts/ptmx "$root/dev/ptmx"
