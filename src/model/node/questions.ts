@@ -279,6 +279,8 @@ const KINDS = {
     readonly name: string;
     readonly subpath: string;
     readonly withinMs: number;
+    /** Whether deployments leave the volume's files alone. */
+    readonly isData: boolean;
   }>()({
     timeoutMs: 500,
     decode: json.object({ paths: json.required(json.list(1, json.text(PATH_CHARS_MAX))) }),

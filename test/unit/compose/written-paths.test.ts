@@ -28,7 +28,9 @@ t.test("a host finds the place of all that was written", async t => {
   const dir = writeProject(t, { "a/b/one": "", "a/c/two": "", "other/three": "" });
   const sinceMs = Math.ceil(statSync(join(dir, "other/three")).mtimeMs) + 60_000;
   const found = () =>
-    Directory.use(dir, top => writtenSince(top, sinceMs, { nowMs: () => sinceMs + 5_000 }));
+    Directory.use(dir, top =>
+      writtenSince(top, { sinceMs, isData: false }, { nowMs: () => sinceMs + 5_000 }),
+    );
   const touch = (path: string, ms = sinceMs + 1_000) =>
     utimesSync(join(dir, path), ms / 1_000, ms / 1_000);
   touch("other/three", sinceMs + 60_000);
@@ -43,6 +45,24 @@ t.test("a host finds the place of all that was written", async t => {
   for (let i = 0; i < 2_000; i += 1) writeFileSync(join(dir, `many/${i}`), "");
   touch("a");
   t.equal(await found(), "", "a search that is cut short names everything");
+});
+
+t.test("what a service writes into its large tree of data is no command's output", async t => {
+  const objects = Array.from({ length: 200 }, (_, i) => [`git/${i}`, ""]);
+  const dir = writeProject(t, { ...Object.fromEntries(objects), "app.db-wal": "", "dump.zip": "" });
+  const sinceMs = Math.ceil(statSync(join(dir, "dump.zip")).mtimeMs) + 60_000;
+  const found = (isData: boolean) =>
+    Directory.use(dir, top =>
+      writtenSince(top, { sinceMs, isData }, { nowMs: () => sinceMs + 5_000 }),
+    );
+  const touch = (path: string) =>
+    utimesSync(join(dir, path), sinceMs / 1_000 + 1, sinceMs / 1_000 + 1);
+  touch("git/7");
+  t.equal(await found(false), "git/7", "a generator may write anywhere into the code");
+  touch("app.db-wal");
+  t.equal(await found(true), null);
+  touch("dump.zip");
+  t.equal(await found(true), "dump.zip");
 });
 
 t.test("the advice fetches the files without replacing the user's code", async t => {

@@ -1,7 +1,12 @@
 import { opendir } from "node:fs/promises";
 import { posix } from "node:path";
 import type { Clock } from "../../../base/clock.ts";
-import { isAtOrBelow, parentOf } from "../../../model/project-files/fill-plan.ts";
+import {
+  databaseOfJournal,
+  isAtOrBelow,
+  parentOf,
+} from "../../../model/project-files/fill-plan.ts";
+import { SQLITE } from "../../../model/service/known-programs.ts";
 import type { Directory } from "./directory.ts";
 import { OWN_PREFIX } from "./volume-manifest.ts";
 
@@ -15,17 +20,21 @@ const ENTRIES_MAX = 2_000;
  * The deepest path below `top` that contains all files written since `sinceMs`, or null if none was found.
  * For writes to `a/b/x` and `a/c`, that is `a`. The empty path stands for `top` itself, and is also the
  * result if a search that was cut short has seen a change.
+ *
+ * A large tree of data belongs to a service, which writes there at any time. Only its top level counts,
+ * where a command would put a dump.
  */
 export async function writtenSince(
   top: Directory,
-  sinceMs: number,
+  { sinceMs, isData }: { readonly sinceMs: number; readonly isData: boolean },
   clock: Pick<Clock, "nowMs">,
 ): Promise<string | null> {
   const startMs = clock.nowMs();
   // An archive may have given a file a time in the future.
   const isRecent = (ms: bigint): boolean => ms >= sinceMs && ms <= clock.nowMs() + 1;
-  const queue = [""];
+  const queue: string[] = [];
   const written: string[] = [];
+  const newDirectories: string[] = [];
   let count = 0;
   let hasChanged = isRecent((await top.handle.stat({ bigint: true })).mtimeMs);
   const isOver = (): boolean =>
@@ -45,18 +54,30 @@ export async function writtenSince(
       // would not do, because each new hard link changes it.
       const isNew = isRecent(found.mtimeMs) || isRecent(found.birthtimeMs);
       hasChanged ||= isNew;
+      if (found.isDirectory() && isRecent(found.birthtimeMs)) newDirectories.push(path);
       // Search changed directories first, because the search may be cut short.
       if (found.isDirectory() && isNew) queue.unshift(path);
       else if (found.isDirectory()) queue.push(path);
       else if (isNew) written.push(path);
     }
   };
+  await search(top, "");
+  const topLevel = isOver() ? null : [...written, ...newDirectories].filter(mayBeOutput);
   while (queue.length > 0 && !isOver()) {
     const path = queue.shift() ?? "";
     await top.below(path, dir => search(dir, path));
   }
+  if (isData && count >= ENTRIES_MIN && topLevel !== null) return placeOf(topLevel);
   if (isOver()) return hasChanged ? "" : null;
-  return written.length === 0 ? null : written.reduce(commonPath);
+  return placeOf(written);
+}
+
+function mayBeOutput(path: string): boolean {
+  return !SQLITE.usualName.test(databaseOfJournal(path) ?? path);
+}
+
+function placeOf(paths: readonly string[]): string | null {
+  return paths.length === 0 ? null : paths.reduce(commonPath);
 }
 
 function commonPath(a: string, b: string): string {

@@ -96,7 +96,7 @@ export class VolumeReports {
    * single file, its path is the empty string.
    */
   async recentWrites(
-    { name, subpath, withinMs }: QuestionFields<"recent-writes">,
+    { name, subpath, withinMs, isData }: QuestionFields<"recent-writes">,
     signal: AbortSignal,
   ): Promise<AnswerTo<"recent-writes">> {
     const sinceMs = this.#clock.nowMs() - withinMs;
@@ -105,7 +105,7 @@ export class VolumeReports {
     const dir = await dataFolderOf(volume);
     const isFile = (await orMissing(lstat(mountedFileOf(dir)))) !== null;
     const path = await Directory.use(dir, root =>
-      root.below(subpath, top => writtenSince(top, sinceMs, this.#clock)),
+      root.below(subpath, top => writtenSince(top, { sinceMs, isData }, this.#clock)),
     );
     return { paths: path === null ? [] : [isFile ? "" : path] };
   }

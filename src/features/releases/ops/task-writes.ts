@@ -18,8 +18,14 @@ export async function writesOfTask(
 ): Promise<readonly TaskWrite[]> {
   const task = findTask(ctx.view, ref);
   const mounts = pathMountsOf(specOfTask(ctx.view, task)?.spec).filter(mount => mount.takesOutput);
-  const writes = mounts.map(async ({ volume: name, subpath, target }) => {
-    const question = { kind: "recent-writes", name, subpath, withinMs } as const;
+  const writes = mounts.map(async ({ volume: name, subpath, target, followsProject }) => {
+    const question = {
+      kind: "recent-writes",
+      name,
+      subpath,
+      withinMs,
+      isData: !followsProject,
+    } as const;
     const { paths } = await askNode(askerOf(ctx), task.nodeId, question, ctx.signal);
     return paths.map(path => ({ target, path }));
   });
