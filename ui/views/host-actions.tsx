@@ -55,9 +55,12 @@ function availabilityChange(verb: string, node: FeedNode, Availability: Availabi
 }
 
 /** Has the other hosts fetch the images of the node's tasks, without which these could not start there. */
-async function missingImages({ id: ref }: FeedNode): Promise<readonly string[]> {
-  const { lack } = await callOwn("POST /swarmd/v1/nodes/{ref}/prepare-drain", { params: { ref } });
-  return lack === "" ? [] : [`Tasks would wait for an image: ${lack}`];
+function missingImages({ id: ref }: FeedNode): Promise<readonly string[]> {
+  return callOwn("POST /swarmd/v1/nodes/{ref}/prepare-drain", { params: { ref } }).then(
+    ({ lack }) => (lack === "" ? [] : [`Tasks would wait for an image: ${lack}`]),
+    // A drain is often the remedy for a troubled cluster, so the user may go on.
+    (error: Error) => [`The other hosts may lack the images: ${error.message}`],
+  );
 }
 
 /** The leader drains the host when the moves are done. */

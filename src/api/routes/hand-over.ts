@@ -11,6 +11,7 @@ export const HAND_OVER_ROUTES = [
   operationRoute({
     method: "POST",
     pattern: "/swarmd/v1/nodes/{ref}/prepare-drain",
+    page: "write",
     operation: "node.prepareDrain",
     help: "Has other nodes fetch the images of the node's tasks. Returns what they still lack.",
   }),

@@ -105,6 +105,7 @@ t.test("only listed reads reach the daemon, and changes need --write", async t =
   const writes = [
     "POST /services/web/update",
     "POST /nodes/m1/update",
+    "POST /swarmd/v1/nodes/m1/prepare-drain",
     "POST /swarmd/v1/plan",
     "POST /swarmd/v1/cron/web/run",
     "POST /stacks/shop/deploy",
