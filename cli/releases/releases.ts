@@ -165,6 +165,8 @@ export async function rollBack(
   for (const line of planned.warnings) context.warn(`warning: ${line}`);
   const awaited = release || open?.number;
   if (!awaited || !waits) return;
-  const wayBack = `It runs release ${returnsTo} now. To undo this: swarmd stack rollback ${name}`;
+  // Another rollback returns only to a release that has worked.
+  const undo = last?.state === "deployed" ? ` To undo this: swarmd stack rollback ${name}` : "";
+  const wayBack = `It runs release ${returnsTo} now.${undo}`;
   await waitForRelease(context, name, awaited, { ...flags, before, isRollback: true, wayBack });
 }

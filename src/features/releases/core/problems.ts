@@ -102,7 +102,7 @@ function releaseFinding(
 /** Nothing undoes a failed rollback by itself, although the release that it has left may still work. */
 function undoOfRollback(view: StateView, release: Release, cause: string): Partial<Finding> {
   const left = release.origin === "rollback" && fallbackOf(releasesOf(view, release.stack));
-  if (!left) return {};
+  if (!left || left.number <= (release.returnsTo ?? 0)) return {};
   return {
     detail: `${cause}. If the old version cannot read the data, deploy release ${left.number} again`,
     command: rollbackCommand(left),

@@ -253,6 +253,19 @@ t.test("a rollback that fails names the release that has worked", async t => {
   t.strictSame(cluster.pass().runs(), ["web web:2"], "the command's advice has no number");
 });
 
+t.test("a failed rollback from a failed release does not advise its own target", async t => {
+  const cluster = new ProjectCluster();
+  await cluster.up({ worker: { image: "worker:1" } });
+  await changeOutside(cluster.pass(), "worker", "worker:bad");
+  await cluster.call("stack.record", { name: "shop" });
+  cluster.pass().crashing.add("worker:1");
+  await cluster.rollBack();
+  t.match(
+    releaseProblems(cluster.pass().store.view, cluster.clock.nowMs()),
+    exactly([{ text: "Release 3 of shop failed", command: "swarmd stack ps shop" }]),
+  );
+});
+
 t.test("a service that follows its load is ready with the replicas that it has", async t => {
   const cluster = new ProjectCluster();
   const labels = {
