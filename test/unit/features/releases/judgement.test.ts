@@ -160,7 +160,7 @@ t.test(
   "errors that a release has ended are only a note, and those that go on a problem",
   async t => {
     for (const [status, expected] of [
-      [200, { level: "note", text: "Visitors of shop_web got errors until release 2" }],
+      [200, { level: "note", text: "Visitors of shop_web got errors, but none since release 2" }],
       [500, { level: "warning", text: "Visitors of shop_web get errors" }],
     ] as const) {
       const world = await shop(0, "app:search");

@@ -186,7 +186,7 @@ function isFromStop(
   return failures.length > 0 && failures.every(({ agoMs }) => agoMs >= ageMs);
 }
 
-/** The release that has ended the errors: they began before it, and its tasks have given none so far. */
+/** The release that may have ended the errors: they began before it, and its tasks have given none so far. */
 function correctionOf(
   view: StateView,
   service: Service,
@@ -195,7 +195,16 @@ function correctionOf(
 ): Release | null {
   const release = releasesOf(view, stackOf(service.spec.Labels)).at(-1);
   if (release?.state !== "deployed" || awaitsProof(release)) return null;
-  const quietMs = Math.max(PAUSE_MS, nowMs - lastStartMs(view, service) - HANDOVER_MS);
+  // Only the first start of each service counts, or each restart of a worker would excuse more errors.
+  const firstStarts = release.watched.flatMap(name => {
+    const starts = view
+      .tasksOfService(view.serviceByName(name)?.id ?? "")
+      .filter(task => task.createdAtMs >= release.createdAtMs && task.runningSinceMs > 0)
+      .map(task => task.runningSinceMs);
+    return starts.length === 0 ? [] : starts.reduce((a, b) => Math.min(a, b));
+  });
+  const startedAtMs = Math.max(release.createdAtMs, ...firstStarts);
+  const quietMs = Math.max(PAUSE_MS, nowMs - startedAtMs - HANDOVER_MS);
   const wereEarlier = failures.some(({ agoMs }) => agoMs > nowMs - release.createdAtMs);
   return wereEarlier && failures.every(({ agoMs }) => agoMs >= quietMs) ? release : null;
 }
@@ -335,7 +344,7 @@ function errorProblems(
       kind,
       level: correction ? "note" : level,
       text: correction
-        ? `Visitors of ${spec.Name} got errors until release ${correction.number}`
+        ? `Visitors of ${spec.Name} got errors, but none since release ${correction.number}`
         : `Visitors of ${spec.Name} get errors${since}`,
       detail: facts.join(". "),
       command: blamed ? rollbackCommand(blamed.before) : logs,
