@@ -22,7 +22,7 @@ const ENTRIES_MAX = 2_000;
  * result if a search that was cut short has seen a change.
  *
  * A large tree of data belongs to a service, which writes there at any time. Only its top level counts,
- * where a command would put a dump.
+ * where a command would put a dump, unless that level alone is too large for the search.
  */
 export async function writtenSince(
   top: Directory,
@@ -34,7 +34,7 @@ export async function writtenSince(
   const isRecent = (ms: bigint): boolean => ms >= sinceMs && ms <= clock.nowMs() + 1;
   const queue: string[] = [];
   const written: string[] = [];
-  const newDirectories: string[] = [];
+  const created: string[] = [];
   let count = 0;
   let hasChanged = isRecent((await top.handle.stat({ bigint: true })).mtimeMs);
   const isOver = (): boolean =>
@@ -54,7 +54,7 @@ export async function writtenSince(
       // would not do, because each new hard link changes it.
       const isNew = isRecent(found.mtimeMs) || isRecent(found.birthtimeMs);
       hasChanged ||= isNew;
-      if (found.isDirectory() && isRecent(found.birthtimeMs)) newDirectories.push(path);
+      if (isRecent(found.birthtimeMs)) created.push(path);
       // Search changed directories first, because the search may be cut short.
       if (found.isDirectory() && isNew) queue.unshift(path);
       else if (found.isDirectory()) queue.push(path);
@@ -62,7 +62,7 @@ export async function writtenSince(
     }
   };
   await search(top, "");
-  const topLevel = isOver() ? null : [...written, ...newDirectories].filter(mayBeOutput);
+  const topLevel = isOver() ? null : possibleOutput(written, created);
   while (queue.length > 0 && !isOver()) {
     const path = queue.shift() ?? "";
     await top.below(path, dir => search(dir, path));
@@ -72,8 +72,11 @@ export async function writtenSince(
   return placeOf(written);
 }
 
-function mayBeOutput(path: string): boolean {
-  return !SQLITE.usualName.test(databaseOfJournal(path) ?? path);
+/** Leaves out the service's database. A new database may be a dump. */
+function possibleOutput(written: readonly string[], created: readonly string[]): readonly string[] {
+  return [...written.filter(path => !SQLITE.usualName.test(path)), ...created].filter(
+    path => databaseOfJournal(path) === null,
+  );
 }
 
 function placeOf(paths: readonly string[]): string | null {
