@@ -34,9 +34,12 @@ export class SiteMinute {
       sorted.slice(Math.ceil(share * sorted.length) - 1);
     const [median, slowest] = [from(0.5)[0], from(0.95)];
     const { requests, errors } = this.traffic;
+    // A path that occurs only once may contain a secret, as a link to reset a password does.
+    const byPath = Map.groupBy(sorted, ({ path }) => path);
+    const repeated = slowest.filter(({ path }) => byPath.get(path)?.length !== 1);
     return {
       values: [requests, errors, median?.ms ?? null, slowest[0]?.ms ?? null, this.#clientErrors],
-      slowPaths: commonPaths(slowest),
+      slowPaths: commonPaths(repeated),
     };
   }
 }

@@ -115,6 +115,7 @@ t.test("a slow period names the paths of its slowest requests", async t => {
     const sample = [
       ...Array(40).fill(request("/", 20)),
       ...Array(minute === 1 ? 5 : 0).fill(request("/report", 4_000)),
+      request("/reset/secret", minute === 1 ? 9_000 : 20),
     ];
     const counted = new SiteMinute();
     counted.add({ requests: sample.length, errors: 0, sample });
