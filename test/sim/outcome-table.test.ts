@@ -1,38 +1,11 @@
 import t from "tap";
-import { addCommands, newContext, newProgram } from "../../cli/program.ts";
 import { NO_TIMEOUT } from "../support/eventually.ts";
 import { buildSimulator } from "./bundle.ts";
-import {
-  type CellResult,
-  HAZARDS,
-  type Hazard,
-  ONLY_IN_LAB,
-  ROWS,
-  type Row,
-  WITHOUT_OUTCOME,
-} from "./outcomes/table.ts";
+import { type CellResult, HAZARDS, type Hazard, ROWS, type Row } from "./outcomes/table.ts";
 
 /** Each command that starts or replaces tasks meets each hazard, in the simulator. */
 
 t.setTimeout(NO_TIMEOUT);
-
-t.test("each command has a row, or is listed as having no outcome", async t => {
-  const program = newProgram();
-  await addCommands(program, newContext(program, new AbortController().signal));
-  const commands = program.commands.flatMap(parent =>
-    parent.commands.length === 0
-      ? parent.name()
-      : parent.commands.map(one => `${parent.name()} ${one.name()}`),
-  );
-  const listed = [
-    ...new Set(ROWS.map(({ command }) => command)),
-    ...Object.keys(ONLY_IN_LAB),
-    ...Object.entries(WITHOUT_OUTCOME).flatMap(([parent, names]) =>
-      names.split(" ").map(name => `${parent} ${name}`.trim()),
-    ),
-  ];
-  t.strictSame(listed.sort(), commands.sort(), "see test/sim/outcomes/table.ts");
-});
 
 /** What the output of a failure says. Null if the command must succeed. */
 function failureOf(

@@ -134,10 +134,14 @@ export const ROWS: readonly Row[] = [
   { command: "host rm", args: "--yes FRONT", wayBack: ACTIVATE },
 ];
 
-/** The simulator has no archives, second cluster or swarm mode. These files run them on real Engines. */
+/**
+ * The simulator has no archives, second cluster or swarm mode, and its visitor reaches no fork. These files
+ * run the commands on real Engines.
+ */
 export const ONLY_IN_LAB: Readonly<Record<string, string>> = {
   "volume import": "test/e2e/outcomes.test.ts",
   "bucket restore": "test/e2e/bucket-drill.test.ts",
+  "compose fork": "test/e2e/fork.test.ts",
   up: "test/e2e/from-swarm.test.ts",
 };
 
