@@ -25,7 +25,7 @@ import { withHost } from "./routes.ts";
 const POLL_MS = 1_000;
 /** `examples/dns` needs 7 s for its checks, and resolvers keep its answer for 10 s. */
 const VISITORS_LEAVE_MS = 30_000;
-const AGAIN = "The reboot has stopped. Run the command again to continue";
+export const AGAIN = "The reboot has stopped. Run the command again to continue";
 
 /** A system container shares the kernel's id with its host, so the start of its first process counts too. */
 const BOOT = `started=$(sed 's/.*) //' /proc/1/stat | cut -d ' ' -f 20)

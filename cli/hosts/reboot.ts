@@ -1,6 +1,7 @@
 import { REBOOT_DUE_LABEL, REBOOT_LABEL } from "../../src/model/state/reboot.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, EXIT_USAGE } from "../errors.ts";
+import { follow, Pending } from "../follow.ts";
 import { updateNode } from "../node/update.ts";
 import { patiently } from "../patience.ts";
 import { offerRebalance } from "../service/rebalance.ts";
@@ -14,7 +15,7 @@ import {
   turnOf,
 } from "./core/reboot.ts";
 import { nameOf } from "./membership.ts";
-import { examineHost, rebootHost } from "./reboot-host.ts";
+import { AGAIN, examineHost, rebootHost } from "./reboot-host.ts";
 import { withHost, withOtherManager } from "./routes.ts";
 
 export interface RebootFlags {
@@ -22,6 +23,8 @@ export interface RebootFlags {
   readonly ifNeeded?: boolean;
   readonly timeout: string;
 }
+
+const SETTLING_MS = 30_000;
 
 type Host = RebootNode & { readonly node: ApiNode };
 
@@ -64,10 +67,29 @@ export async function rebootHosts(
       await rebootHost(asked, next.node, { timeout: flags.timeout, isLast });
       // The last host has come back without its tasks.
       if (isLast) await offerRebalance(asked, asked.client(), "move");
-      return listHosts(asked);
+      left.delete(next.id);
+      return settledHosts(asked, left);
     });
-    left.delete(next.id);
   }
+}
+
+/**
+ * The hosts, once the next of `left` may reboot, or after `SETTLING_MS`. A manager that has just booted
+ * is busy, and may count as unreachable again for a moment.
+ */
+export function settledHosts(
+  context: CliContext,
+  left: ReadonlySet<string>,
+): Promise<readonly Host[]> {
+  const untilMs = context.nowMs() + SETTLING_MS;
+  return follow(context, { afterwards: AGAIN }, async () => {
+    const hosts = await listHosts(context);
+    const next = nextToReboot(hosts.filter(({ id }) => left.has(id)));
+    const refusal = next === undefined ? null : quorumRefusal(next, hosts);
+    return refusal === null || context.nowMs() >= untilMs
+      ? hosts
+      : new Pending("all managers must answer");
+  });
 }
 
 function refuse(reason: string | null): void {

@@ -1,8 +1,9 @@
 import t, { type Test } from "tap";
+import { settledHosts } from "../../../cli/hosts/reboot.ts";
 import { switchToStandbys, untilVisitorsLeft } from "../../../cli/hosts/reboot-host.ts";
 import { addCommands } from "../../../cli/program.ts";
 import type { ApiNode } from "../../../cli/types.ts";
-import { fakeDaemon, runProgram } from "../../support/cli-rig.ts";
+import { fakeDaemon, inTurn, runProgram } from "../../support/cli-rig.ts";
 
 const DUE = "swarmd.reboot.due";
 const TURN = { "swarmd.reboot": "active 1" };
@@ -49,6 +50,27 @@ t.test("a command takes no host from an earlier one", async t => {
 
 t.test("the turn of a node that a user has made active is over", async t => {
   t.equal((await reboot(t, "w2", TURN)).first, "w2");
+});
+
+t.test("the next reboot waits a while for a manager that is unreachable again", async t => {
+  const managers = (third: string) =>
+    ["reachable", "reachable", third].map((Reachability, i) => ({
+      ID: `m${i + 1}`,
+      Spec: { Role: "manager", Availability: "active" },
+      Status: { State: "ready" },
+      ManagerStatus: { Reachability },
+    }));
+  for (const later of ["reachable", "unreachable"]) {
+    const nodes = inTurn(managers("unreachable"), managers(later));
+    const { socket } = await fakeDaemon(t, { "GET /nodes": nodes });
+    const { out } = await runProgram(socket, [], (program, context) => {
+      program.action(async () => {
+        const hosts = await settledHosts(context, new Set(["m1"]));
+        context.out(`up: ${hosts.filter(({ isUp }) => isUp).length}`);
+      });
+    });
+    t.match(out, later === "reachable" ? /up: 3$/ : /up: 2$/);
+  }
 });
 
 t.test("a host that serves sites beside others reboots 30 s after its drain", async t => {
