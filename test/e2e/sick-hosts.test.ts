@@ -109,13 +109,17 @@ t.test(
 
     t.comment("the path to m3 drops large packets");
     await SICKNESSES["small-mtu"].cause(m3);
+    // The path passes 1,400 bytes, and WireGuard pads its packets in steps of 16.
+    const mtu = "1388";
     await until("the MTU is named", async () =>
-      (await says("Large packets are lost between m3 and m1; m2")).includes("set the MTU to 1400"),
+      (await says("Large packets are lost between m3 and m1; m2")).includes(
+        `set the MTU to ${mtu}`,
+      ),
     );
     await until("/readyz names it", async () =>
       (await m3.exec(["curl", "-s", "127.0.0.1:9323/readyz"])).includes("packets are lost"),
     );
-    for (const host of [m1, m2, m3]) await host.exec(["ip", "link", "set", "eth0", "mtu", "1400"]);
+    for (const host of [m1, m2, m3]) await host.exec(["ip", "link", "set", "eth0", "mtu", mtu]);
     await says("No problems.");
 
     t.comment("the only host that can run the site has no daemon, and then no power");
