@@ -417,6 +417,7 @@ t.test("the members of a cluster", { skip }, async t => {
 const OPEN_TO_ALL = ["/swarmd.v1.CA/GetRootCA", "/swarmd.v1.CA/IssueCertificate"];
 const OPEN_TO_NODES = [
   "/swarmd.v1.CA/RenewCertificate",
+  "/swarmd.v1.Membership/Admit",
   "/swarmd.v1.Membership/Leave",
   /^\/swarmd\.v1\.Dispatcher\//,
 ];

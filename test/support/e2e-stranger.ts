@@ -82,9 +82,9 @@ async function main(): Promise<void> {
     "grpc.ssl_target_name_override": "swarm-manager",
   });
   const methods = SERVICES.flatMap(service => Object.values(service) as Method[]);
-  const told = await Promise.all(
-    methods.map(async method => [method.path, await call(client, method)] as const),
-  );
+  // One at a time, because a connection without a certificate may have only a few open calls.
+  const told: [string, string][] = [];
+  for (const method of methods) told.push([method.path, await call(client, method)]);
   client.close();
   process.stdout.write(`${JSON.stringify(Object.fromEntries(told))}\n`);
 }
