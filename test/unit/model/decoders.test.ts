@@ -93,8 +93,9 @@ t.test("a valid value stays as it is, and any other becomes a valid one", async 
   await assertProperty(
     fc.property(validHost, damage, (valid, damaged) => {
       deepStrictEqual(decodeHost(valid), valid);
-      const host = decodeHost({ ...valid, ...damaged });
-      deepStrictEqual(decodeHost(JSON.parse(JSON.stringify(host))), host);
+      const asSent = (value: unknown) => decodeHost(JSON.parse(JSON.stringify(value)));
+      const host = asSent({ ...valid, ...damaged });
+      deepStrictEqual(asSent(host), host);
       for (const [key, value] of Object.entries(host)) {
         ok(key in FIELDS && value !== undefined, key);
         if (!(key in damaged)) deepStrictEqual(value, Reflect.get(valid, key));
