@@ -248,7 +248,7 @@ const FILES: readonly Accepted[] = [
   },
   {
     difference:
-      "In a writable mount, `up` refuses a new file that git ignores, and changes in a directory that git ignores, until you [list it as code or data](compose-file.md#x-swarmd). Usual build output such as `dist` counts as code without that. Another directory counts as data once a container has written to it.",
+      "In a writable mount, `up` and `run` refuse a new file that git ignores, and changes in a directory that git ignores, until you [list it as code or data](compose-file.md#x-swarmd). Usual build output such as `dist` counts as code without that. Another directory counts as data once a container has written to it.",
     reason: "Either guess could be harmful: old code would stay, or data would be overwritten.",
     endsHistory: true,
     covers: e => isRefusal(e, /x-swarmd: \{code: \["\.\/src\/core"/),

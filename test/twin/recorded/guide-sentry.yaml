@@ -1,4 +1,4 @@
-digest: 18f6aa2bc91758de
+digest: 59e6a741fb256e10
 steps:
   - command: compose --ansi never --env-file .env down -t 60 --rmi local --remove-orphans && docker -H $API volume create --name=$PROJECT-db
     changes:

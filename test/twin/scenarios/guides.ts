@@ -118,7 +118,11 @@ const SENTRY = history(
       },
       db: DATABASE,
     },
-    { volumes: { db: { external: true, name: "$PROJECT-db" }, data: null } },
+    {
+      volumes: { db: { external: true, name: "$PROJECT-db" }, data: null },
+      // swarmd asks for this when it finds the backup, which git ignores.
+      "x-swarmd": { code: ["./conf/backup"] },
+    },
   ),
   { ".env": "", ".gitignore": "backup", "conf/settings": "1" },
   { "app/Dockerfile": DOCKERFILE, "app/code": "1" },
