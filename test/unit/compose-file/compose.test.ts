@@ -1,3 +1,4 @@
+import { deepStrictEqual } from "node:assert";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -630,7 +631,7 @@ t.test("keys with names of JavaScript's own properties are unknown keys", async 
   }
 });
 
-t.test("a printed file can be read again", async t => {
+t.test("a printed file can be read again", async () => {
   const leaf = fc.oneof(fc.string(), fc.integer(), fc.boolean(), fc.constant(null));
   const value = fc.letrec(tie => ({
     node: fc.oneof(
@@ -651,9 +652,10 @@ t.test("a printed file can be read again", async t => {
   await assertProperty(
     fc.property(value, one => {
       const text = writeYaml(printFile({ ...file, extras: { "x-a": one } }));
-      t.strictSame(readYaml(text).dict["x-a"], structuredClone(one));
+      // tap takes a key named `constructor` for the class of its object.
+      deepStrictEqual(readYaml(text).dict["x-a"], structuredClone(one));
     }),
-    { numRuns: 300, examples: [[{ "<<": [] }], [{ "two\nlines": 1 }]] },
+    { numRuns: 300, examples: [[{ "<<": [] }], [{ "two\nlines": 1 }], [{ constructor: [] }]] },
   );
 });
 
