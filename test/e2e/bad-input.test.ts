@@ -119,8 +119,6 @@ t.test("bad input", { skip }, async t => {
       const startedMs = performance.now();
       const result = await swarmd(w1, ["join", ...args]);
       t.match(result, { code, stdout: "", stderr: message }, what);
-      // These are refused only after the trial of the host's tunnels, which waits for the network.
-      if (args.includes(manager)) continue;
       t.ok(performance.now() - startedMs < PROMPT_MS, `${what}: the refusal comes promptly`);
     }
     t.match(

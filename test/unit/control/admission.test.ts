@@ -23,6 +23,10 @@ type Behaviour = "passes" | "blocked" | "port in use" | "silent";
 class Hosts {
   readonly rig: ControlRig;
   readonly behaviours = new Map<string, Behaviour>();
+  /** The hosts that were asked to send packets, once for each round. */
+  readonly senders: string[] = [];
+  /** How many questions fail before the first is answered. */
+  failing = 0;
   readonly #ids = [SELF_ID];
 
   constructor(first: Partial<OverlayCapability> = {}) {
@@ -85,7 +89,9 @@ class Hosts {
 
   #probe(id: string, targets: readonly number[]): LinkReport {
     const own = this.behaviours.get(id) ?? "passes";
-    if (own === "silent") throw new Error("it has no session");
+    if (targets.length > 0) this.senders.push(id);
+    this.failing -= 1;
+    if (own === "silent" || this.failing >= 0) throw new Error("it has no session");
     const ways = targets.map(index => {
       const other = this.behaviours.get(this.#ids[index - 1] ?? "") ?? "passes";
       return { index, reachedBytes: own === "passes" && other === "passes" ? 200 : 0 };
@@ -114,6 +120,14 @@ t.test("a joiner gets its availability when encrypted packets pass", async t => 
   hosts.rig.store.put({ op: "patch", table: "nodes", id: "w1", fields: { spec } });
   await hosts.admit("w1");
   t.equal(hosts.availabilityOf("w1"), "pause", "it cannot undo what an admin has set since");
+});
+
+t.test("no round is spent on a joiner that does not listen yet", async t => {
+  const hosts = await Hosts.encrypted();
+  hosts.addJoiner("w1");
+  hosts.failing = 2;
+  t.equal(await hosts.admit("w1"), "done");
+  t.strictSame(hosts.senders, ["w1", SELF_ID]);
 });
 
 t.test("a joiner is told the port or the package that is missing", async t => {

@@ -22,6 +22,8 @@ const CONNECT_WAIT_MS = 30_000;
 const ANSWER_WAIT_MS = 20_000;
 /** A round may fail because a host has not got the other's key yet, or is busy with another probe. */
 const ROUNDS = 3;
+/** How often, and at what distance, a joiner is asked whether it listens. */
+const LISTEN = { tries: 10, pauseMs: 100 };
 
 /** Ends the trial of a new node (core/networks/admission.ts), or throws what it lacks. */
 async function admit(ctx: OperationContext, { ref }: Ref): Promise<object> {
@@ -46,6 +48,7 @@ async function tryTunnels(ctx: OperationContext, joiner: Node): Promise<void> {
   // Without the ingress network, which every host has, idle hosts have no tunnels to try.
   const networks = ctx.view.table("networks").unordered();
   if (!networks.some(network => isIngress(network) && isEncrypted(network))) return;
+  if (witnesses.length > 0) await untilListening(ctx, joiner);
   let open = witnesses;
   for (let round = 1; open.length > 0; round += 1) {
     // A host runs one probe at a time.
@@ -54,6 +57,18 @@ async function tryTunnels(ctx: OperationContext, joiner: Node): Promise<void> {
     const failure = trialFailure(joiner, { passed: witnesses.length - open.length, open }, answers);
     if (failure === null) return;
     if (round === ROUNDS) throw failure;
+  }
+}
+
+/**
+ * A node is ready a moment before it has its session and its tunnels, and a round that began then would be
+ * lost. A probe without targets only makes it listen. If it never does, the rounds report why.
+ */
+async function untilListening(ctx: OperationContext, joiner: Node): Promise<void> {
+  for (let tries = 0; tries < LISTEN.tries; tries += 1) {
+    const answers = await probe(ctx, joiner, []);
+    if (typeof answers.get(joiner.id) === "object") return;
+    await ctx.waitFor([], () => false, LISTEN.pauseMs);
   }
 }
 
