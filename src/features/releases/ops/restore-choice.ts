@@ -141,7 +141,10 @@ export async function chooseByTime(
   return { ...choice, question: lines.join("\n") };
 }
 
-/** The last backup until `atMs`, or with null the newest, and a release with its code if one is kept. */
+/**
+ * The last backup until `atMs`, or with null the newest, and a release with its code if one is kept. If the
+ * backup does not know its code, that is the release that was current when it began.
+ */
 export async function chooseWithRelease(
   ctx: OperationContext,
   stack: string,
@@ -157,7 +160,9 @@ export async function chooseWithRelease(
   const backup = backupAt(projectBackups(histories), atMs);
   if (backup === undefined) throw noBackup(stack, atMs);
   await checkWhole(ctx, stack, backup);
-  return { backup, release: releaseOfBackup(releases, backup) };
+  const isKnown = backupCode(releases, backup) !== undefined;
+  const release = (isKnown ? releaseOfBackup : numberedRelease)(releases, backup);
+  return { backup, release };
 }
 
 function noBackup(stack: string, atMs: number | null): SwarmError {
@@ -188,11 +193,16 @@ async function fromBucket(ctx: OperationContext, stack: string, backup: Listed):
 function backupCode(releases: readonly Release[], backup: Listed): string | undefined {
   const record = recordOf(backup.volumes);
   if (record !== undefined) return record.history?.code;
-  // STORED(0.5): backups of that release have only a release number, which may predate a `compose down`.
-  const release = releases.find(
+  // STORED(0.5): backups of that release have only a release number.
+  const release = numberedRelease(releases, backup);
+  return release && releaseCode(releases, release);
+}
+
+/** The release that the backup names, unless the numbers have begun again since, after `compose down`. */
+function numberedRelease(releases: readonly Release[], backup: Listed): Release | undefined {
+  return releases.find(
     ({ number, createdAtMs }) => number === backup.release && createdAtMs <= backup.atMs,
   );
-  return release && releaseCode(releases, release);
 }
 
 /** The backup's own release, or else the last one with the same code. */

@@ -43,7 +43,7 @@ class Shop extends ProjectCluster {
   }
 
   /** Returns the time of the backup. */
-  backUp(release = currentNumber(this.store.view, "shop")): number {
+  backUp(release = currentNumber(this.store.view, "shop"), more = {}): number {
     const row = { id: BUCKET_ID, address: "/b", credentials: {}, password: "", isPaused: false };
     if (this.snapshots.size === 0) {
       this.store.put({ op: "create", table: "bucket", row });
@@ -52,7 +52,10 @@ class Shop extends ProjectCluster {
     const atMs = this.clock.nowMs();
     const facts = { id: `of-${release}`, bytes: 7, generation: 0, isLive: false, isForeign: false };
     const backup = { ...facts, writer: 1, atMs, moment: atMs, release, isTogether: true };
-    this.snapshots.set("shop_db", [backup, ...(this.snapshots.get("shop_db") ?? [])]);
+    this.snapshots.set("shop_db", [
+      { ...backup, ...more },
+      ...(this.snapshots.get("shop_db") ?? []),
+    ]);
     return atMs;
   }
 
@@ -178,6 +181,16 @@ t.test("a backup comes with the release of its time", async t => {
   t.match(await shop.forked({ isFromBucket: true }), { release: 2 });
   await t.rejects(shop.forked({ atMs: atMs - 1 }), /no backup from that time or earlier/);
 });
+
+t.test(
+  "a backup during which a container started comes with the release that it names",
+  async t => {
+    const shop = await Shop.deployed();
+    const atMs = shop.backUp(1, { record: { volumes: ["shop_db"], oldDumps: [] } });
+    await shop.pass(1).up({ ...SERVICES, api: {} });
+    t.match(await shop.pass(20).forked({ atMs }), { release: 1 });
+  },
+);
 
 t.test("only the check of a backup does without its release", async t => {
   const shop = await Shop.deployed();
