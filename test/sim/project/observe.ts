@@ -14,15 +14,20 @@ import { serverOf } from "./visitors.ts";
 export const ABSENT = "absent";
 
 /**
- * Two versions serve while an update is paused. No command waits for a host that is down: it serves what it
- * had, until it has found the leader again.
+ * Two versions serve while an update is paused. No command waits for a host that is down or has no session:
+ * it serves what it had, until it has found the leader again.
  */
-export function mustServeRelease(view: StateView, host: string): boolean {
-  const isDown = view
+export function mustServeRelease(
+  view: StateView,
+  host: string,
+  hasSession: (nodeId: string) => boolean,
+): boolean {
+  const isAway = view
     .table("nodes")
     .unordered()
-    .some(node => hostnameOf(node) === host && node.status.state === "down");
-  return !isDown && !view.serviceByName("shop_web")?.updateStatus?.state.endsWith("paused");
+    .filter(node => hostnameOf(node) === host)
+    .some(({ id, status }) => status.state === "down" || !hasSession(id));
+  return !isAway && !view.serviceByName("shop_web")?.updateStatus?.state.endsWith("paused");
 }
 
 /** None while there is no leader. */
@@ -49,7 +54,10 @@ export function factsOf(scene: Scene): Facts {
   }
   const from = scene.chance.pick(scene.sound);
   const page = serverOf(scene, from, "page");
-  if (page !== undefined && mustServeRelease(view, from.name)) facts["served"] = page.version;
+  const hasSession = (id: string): boolean =>
+    Boolean(scene.cluster.leader?.manager?.dispatcher?.progress(id));
+  if (page !== undefined && mustServeRelease(view, from.name, hasSession))
+    facts["served"] = page.version;
   for (const { SecretID = "", SecretName = "" } of service("web")?.secrets ?? []) {
     facts[SecretName.includes("token") ? "token" : "password"] = atob(
       view.table("secrets").get(SecretID)?.spec.Data ?? "",

@@ -138,10 +138,13 @@ t.test(
     const row = aNode({ id: "n1" });
     store.put({ op: "create", table: "nodes", row });
     const [host = ""] = store.view.table("nodes").unordered().map(hostnameOf);
-    t.equal(mustServeRelease(store.view, host), true);
+    const mustServe = (name: string, hasSession = true) =>
+      mustServeRelease(store.view, name, () => hasSession);
+    t.equal(mustServe(host), true);
+    t.equal(mustServe(host, false), false, "a new leader gives it time before it is down");
     const status = { ...row.status, state: "down" } as const;
     store.put({ op: "patch", table: "nodes", id: "n1", fields: { status } });
-    t.equal(mustServeRelease(store.view, host), false);
-    t.equal(mustServeRelease(store.view, "another"), true);
+    t.equal(mustServe(host), false);
+    t.equal(mustServe("another"), true);
   },
 );
