@@ -294,7 +294,14 @@ t.test("restarts of a service delay the end of its alarm, but not for ever", asy
   t.strictSame(until(200_000, rounds()), ["truth"]);
 });
 
-t.test("only just after a wrong clock may a backup look old", async t => {
+t.test("a backup may be missing after a long move", async t => {
+  const named = (action: Action, endMs: number) =>
+    broken({ rounds: rounds({ after: rest("2", ["backup/db"]), endMs }, action) });
+  t.strictSame(named("drain", 64_000), []);
+  t.strictSame([named("drain", 30_000), named("deploy", 64_000)], [["truth"], ["truth"]]);
+});
+
+t.test("just after a wrong clock, a backup may look old", async t => {
   const jump = rounds({ fault: { ...POWER_CUT, kind: "clock-jump" } });
   const named = (key: string, endMs: number) =>
     broken({ rounds: [...jump, ...rounds({ after: rest("2", [key]), endMs })] });

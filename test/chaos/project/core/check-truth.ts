@@ -77,14 +77,17 @@ function silences({ rounds, visits, statuses, messages }: ProjectHistory): reado
 function falseAlarms({ rounds }: ProjectHistory): readonly Finding[] {
   const jumps = rounds.filter(({ fault }) => fault?.kind === "clock-jump");
   return rounds.flatMap(round => {
-    const { fault, commands, before, after, endMs } = round;
+    const { fault, commands, before, after, startMs, endMs } = round;
     const isUndisturbed = fault === null && !hasAction(round, "replace-host");
     const isWell = isUndisturbed && after.isWorking && commands.every(({ code }) => code === 0);
     // A backup that began under a wrong clock has that time, and looks old until the next has ended.
     const isMisdated = jumps.some(
       jump => jump.endMs < endMs && endMs < jump.endMs + TWO_BACKUPS_MS,
     );
-    const named = after.problems.filter(key => !(isMisdated && key.startsWith("backup/")));
+    // A project's backups wait for a move of one of its volumes, so after a long one two are really missing.
+    const hasWaited = hasAction(round, "drain", "move") && endMs - startMs > TWO_BACKUPS_MS;
+    const mayBeLate = isMisdated || hasWaited;
+    const named = after.problems.filter(key => !(mayBeLate && key.startsWith("backup/")));
     if (!isWell || before.problems.length > 0 || named.length === 0) return [];
     return { atMs: endMs, text: `all is well, but status names ${listed(named)}` };
   });
