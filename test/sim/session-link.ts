@@ -63,9 +63,14 @@ export class SessionLink {
     this.#toServer(() => this.#serve());
   }
 
-  /** Returns the parts of a gRPC client that a session uses. */
+  /** Returns the parts of a gRPC client that a session uses. Logs are not simulated, and get lost. */
   static client(options: SessionLinkOptions, deps: SessionLinkDeps): DispatcherClient {
-    const client = { session: () => new SessionLink(options, deps), close: () => undefined };
+    const ignore = (): undefined => undefined;
+    const client = {
+      session: () => new SessionLink(options, deps),
+      publishLogs: () => ({ on: ignore, write: () => true, end: ignore }),
+      close: ignore,
+    };
     return client as unknown as DispatcherClient;
   }
 

@@ -18,6 +18,9 @@ function isHeld(view: StateView, task: Task): boolean {
   const service = view.table("services").get(task.serviceId);
   // The tasks of these services are about to be ended, after those of their dependents.
   if (service === undefined || service.pendingDelete || isStopped(service)) return false;
+  // So is the companion of a task that is stopping.
+  const main = view.table("tasks").get(task.mainTaskId ?? "");
+  if (main !== undefined && !isWanted(main.desiredState)) return false;
   // The search for volumes asks the nodes, and names those that are slow to answer.
   if (!isWanted(task.desiredState) || task.seeksVolumes === true) return false;
   const { state } = task.status;
