@@ -1,9 +1,9 @@
 import { isAnswering, type SiteReport } from "../../src/model/answers/service-report.ts";
 import type { ReleaseView } from "../../src/model/answers/stack-views.ts";
 import { keptImageNotes, type StackStatus } from "../../src/model/answers/stack-views.ts";
+import { undoAdvice } from "../../src/model/answers/undo-advice.ts";
 import { UNAVAILABLE } from "../../src/model/state/site-check.ts";
 import { unscoped } from "../../src/model/state/stack-names.ts";
-import { undoCommand } from "../../src/model/text/compose-commands.ts";
 import type { CliContext } from "../context.ts";
 import { CliError } from "../errors.ts";
 import { follow, Pending, type WaitFlags } from "../follow.ts";
@@ -222,10 +222,12 @@ function endText(
     lines.push(`Release ${release.number} has failed, and its services stay as they are.`);
     if (release.origin === "rollback" && wayBack !== "") lines.push(wayBack);
   }
-  const { failure, hasDataOf, savedAtMs, dataAtMs, otherCode } = release ?? {};
-  if (failure && savedAtMs !== undefined && dataAtMs === undefined) {
-    const command = undoCommand(stack, hasDataOf, savedAtMs);
+  const { failure, hasDataOf = 0, savedAtMs, dataAtMs, otherCode } = release ?? {};
+  if (release && failure && savedAtMs !== undefined && dataAtMs === undefined) {
+    const saved = { release: hasDataOf, atMs: savedAtMs };
+    const { command, caveats } = undoAdvice(stack, release, saved);
     lines.push(`If it has changed the data, take that back too: ${command}`);
+    lines.push(...caveats.map(caveat => `${caveat}.`));
     if (otherCode) lines.push(`That keeps what ${otherCode} did to the data earlier.`);
   }
   return [...lines, ...logs].join("\n");

@@ -22,8 +22,8 @@ const CONNECT_WAIT_MS = 30_000;
 const ANSWER_WAIT_MS = 20_000;
 /** A round may fail because a host has not got the other's key yet, or is busy with another probe. */
 const ROUNDS = 3;
-/** How often, and at what distance, a joiner is asked whether it listens. */
-const LISTEN = { tries: 10, pauseMs: 100 };
+/** The questions whether a joiner listens: their number, the wait for each, and the pause after it. */
+const LISTEN = { tries: 10, waitMs: 2_000, pauseMs: 100 };
 
 /** Ends the trial of a new node (core/networks/admission.ts), or throws what it lacks. */
 async function admit(ctx: OperationContext, { ref }: Ref): Promise<object> {
@@ -66,7 +66,7 @@ async function tryTunnels(ctx: OperationContext, joiner: Node): Promise<void> {
  */
 async function untilListening(ctx: OperationContext, joiner: Node): Promise<void> {
   for (let tries = 0; tries < LISTEN.tries; tries += 1) {
-    const answers = await probe(ctx, joiner, []);
+    const answers = await probe(ctx, joiner, [], LISTEN.waitMs);
     if (typeof answers.get(joiner.id) === "object") return;
     await ctx.waitFor([], () => false, LISTEN.pauseMs);
   }
@@ -77,6 +77,7 @@ async function probe(
   ctx: OperationContext,
   joiner: Node,
   witnesses: readonly Node[],
+  waitMs = ANSWER_WAIT_MS,
 ): Promise<TrialAnswers> {
   const question = (id: string): Question<"probe-links"> => ({
     kind: "probe-links",
@@ -88,7 +89,7 @@ async function probe(
     mtus: { plain: 0, sealed: 0 },
   });
   const ids = [joiner, ...witnesses].map(({ id }) => id);
-  const { answers, silent } = await askAll(askerOf(ctx), ids, question, ctx.signal, ANSWER_WAIT_MS);
+  const { answers, silent } = await askAll(askerOf(ctx), ids, question, ctx.signal, waitMs);
   return new Map(ids.map(id => [id, answers.get(id) ?? silent.get(id) ?? ""]));
 }
 

@@ -2,6 +2,7 @@ import { listed } from "../../../base/text.ts";
 import { visibleServices } from "../../../control/core/lookup.ts";
 import type { Finding, Problem } from "../../../model/answers/problem.ts";
 import { keptImageNotes } from "../../../model/answers/stack-views.ts";
+import { undoAdvice } from "../../../model/answers/undo-advice.ts";
 import { isUndone } from "../../../model/service/code.ts";
 import { hasCrashed } from "../../../model/service/lifetime.ts";
 import { readService } from "../../../model/service/read-service.ts";
@@ -16,11 +17,7 @@ import { stackOf } from "../../../model/state/stack-names.ts";
 import { overdueUpdateText } from "../../../model/state/update-text.ts";
 import type { StateView } from "../../../model/state/view.ts";
 import type { RestorePhase } from "../../../model/state/volume-rows.ts";
-import {
-  composeCommand,
-  rollbackCommand,
-  undoCommand,
-} from "../../../model/text/compose-commands.ts";
+import { composeCommand, rollbackCommand } from "../../../model/text/compose-commands.ts";
 import { holdOnProject } from "../../../model/volumes/holds.ts";
 import { readRestores } from "../../../model/volumes/project-restores.ts";
 import { openNetworkProblems } from "./open-networks.ts";
@@ -146,10 +143,11 @@ function turnedAwayFinding(view: StateView, release: Release): Omit<Finding, "ki
 }
 
 /** The advice to undo the release's changes to the data. None if the data was not saved before it. */
-export function undoNotes({ stack, number, dataBefore }: Release): readonly string[] {
+export function undoNotes(release: Release): readonly string[] {
+  const { stack, number, dataBefore } = release;
   if (dataBefore === undefined) return [];
-  const undo = undoCommand(stack, dataBefore.release, dataBefore.atMs);
-  return [`If release ${number} has changed the data, take that back too: ${undo}`];
+  const { command, caveats } = undoAdvice(stack, release, dataBefore);
+  return [`If release ${number} has changed the data, take that back too: ${command}`, ...caveats];
 }
 
 /**
@@ -162,18 +160,18 @@ function remediesOf(
   broken: readonly string[],
 ): { readonly sentences: readonly string[]; readonly command: string } {
   const { number, services, failure } = release;
-  const undoAdvice = undoNotes(release);
+  const undo = undoNotes(release);
   const hasSameImage = (name: string): boolean =>
     readService(services.find(({ Name }) => Name === name)).image ===
     readService(view.serviceByName(name)?.spec).image;
   // The broken services still have the failed release's images, so the cause is not an old version that
   // meets newer data. Deploying that release again would not help, so point to the logs.
   if (failure && broken.includes(failure.service) && broken.every(hasSameImage))
-    return { sentences: undoAdvice, command: `swarmd logs ${failure.service}` };
+    return { sentences: undo, command: `swarmd logs ${failure.service}` };
   const again =
     `If the old version of ${listed(broken)} cannot read the data, ` +
     `deploy release ${number} again`;
-  return { sentences: [again, ...undoAdvice], command: rollbackCommand(release) };
+  return { sentences: [again, ...undo], command: rollbackCommand(release) };
 }
 
 /**

@@ -130,7 +130,7 @@ export const UNDOING: Readonly<Record<UndoAction, (user: Undoer) => Promise<unkn
   "undo-failures": async user => {
     await user.deploy("broken-exit-1");
     const { output } = await user.deploy("broken-exit-1");
-    const [, advice] = /take that back too: .* (rollback --data .*)/.exec(output) ?? [];
+    const [, advice] = /take that back too: .* ((?:rollback --data|restore) .*)/.exec(output) ?? [];
     if (advice !== undefined) await goBack(user, advice, ANYTHING);
   },
   "undo-beside-jobs": user =>
